@@ -25,7 +25,7 @@ export function noManagerError(info: NodeInfoResponse): CommandError {
       return new CommandError(`this node has failed: ${info.error || "see its log"}`);
     case LocalNodeState.NODE_PENDING:
       return new CommandError(
-        `this node is not ready: ${info.error || "it is joining, or its manager is starting"}; try again`,
+        `this node is not ready: ${info.error || "it is still joining the cluster, or still starting as a manager"}; try again`,
       );
     default:
       if (info.role === NodeRole.WORKER && !info.controlAvailable) return new CommandError(WORKER);

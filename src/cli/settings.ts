@@ -150,7 +150,9 @@ function readTarget(
   if (address !== undefined) {
     const socket = parseSocketAddress(address, given.socket === undefined ? variable : "--socket");
     if (socket.kind === "ssh" && given.certificate !== undefined) {
-      throw new UsageError("--certificate cannot be combined with ssh://, where the login gives the access");
+      throw new UsageError(
+        "--certificate cannot be combined with ssh://; an SSH connection needs no certificate, so omit the flag",
+      );
     }
     const source = given.certificate === undefined ? "TSWARM_CERTIFICATE" : "--certificate";
     const tls = file === undefined || socket.kind === "ssh" ? undefined : clientTls(readPem(file, source), file);

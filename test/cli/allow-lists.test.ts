@@ -45,7 +45,7 @@ const EDITS: readonly (readonly [object, object, Record<string, string> | RegExp
   [
     { allowFrom: ["none:80,10.0.0.1:5432"] },
     { allowFromRm: ["10.0.0.1:5432"] },
-    /empty for port 5432\/tcp: add --allow-from-add none:5432\/tcp /,
+    /empty for port 5432\/tcp, .*: add --allow-from-add none:5432\/tcp /,
   ],
   [
     { allowFrom: ["10.0.0.0/24"] },

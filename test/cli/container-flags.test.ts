@@ -221,7 +221,11 @@ const REFUSED: readonly (readonly [Flags, string[], RegExp])[] = [
   [{ mount: ['source=a,"target=/b'] }, [], /quotes must enclose a whole field/],
   [{ mount: ["source=a,target=/b,volume-opt"] }, [], /volume-opt has no value/],
   [{ mount: ["type=image,source=A,target=/b"] }, [], /the source has uppercase letters/],
-  [{ mount: ["type=image,source=a,target=/b", "type=image,source=a,target=/c"] }, [], /^--mount: a is mounted twice/],
+  [
+    { mount: ["type=image,source=a,target=/b", "type=image,source=a,target=/c"] },
+    [],
+    /^--mount: image a is mounted twice/,
+  ],
   [{ mount: ["type=bind,source=/a,target=/b,bind-recursive=writable"] }, [], /requires readonly/],
   [{ mount: ["type=bind,source=/a,target=/b,volume-nocopy"] }, [], /volume-nocopy is for type=volume only/],
 ];

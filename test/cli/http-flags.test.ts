@@ -60,7 +60,7 @@ test("an error names the flag", (t) => {
     ["update", { httpWeight: "5" }, {}, /^--http-host-add is missing; /],
     ["update", { httpWeight: "500" }, SHOP, /^--http-weight: "500" is not a number from 0 to 100$/],
     ["update", { httpHostRm: ["c.test"] }, SHOP, /^--http-host-rm: the service has no host c.test$/],
-    ["update", { httpPathRm: ["/"] }, SHOP, /^--http-path-rm: a route needs a path/],
+    ["update", { httpPathRm: ["/"] }, SHOP, /^--http-path-rm: cannot remove the last path/],
     ["update", { httpPathAdd: ["api"] }, SHOP, /^--http-path-add: "api" is not a path prefix/],
   ] as const;
   for (const [of, flags, before, message] of cases)

@@ -122,7 +122,7 @@ test("the senders of the PROXY protocol reach the nodes, and outlast a client th
   t.regex((await from("::/0")).stderr, /would let every client forge its address/);
   t.deepEqual(await stored(), senders);
   const { stderr } = await from("127.0.0.0/8,172.16.0.0/12");
-  t.regex(stderr.replace(/\s+/g, " "), /covers .*host2.* the gateway subnet 172.18.0.0\/16 Tasks there can forge/);
+  t.regex(stderr.replace(/\s+/g, " "), /covers .*host2.* the gateway subnet 172.18.0.0\/16 .*they can forge/);
   t.is((await from("")).status, 0);
   t.is(nodes[1].configs.at(-1)!.proxyProtocol, undefined);
 });

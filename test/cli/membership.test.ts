@@ -333,7 +333,7 @@ const AWAY: readonly (readonly [string, NodePeer["info"], RegExp])[] = [
     { state: LocalNodeState.NODE_LOCKED, role: NodeRole.MANAGER },
     /needs to be unlocked before it can be used/,
   ],
-  ["joining", { state: LocalNodeState.NODE_PENDING }, /this node is not ready: it is joining/],
+  ["joining", { state: LocalNodeState.NODE_PENDING }, /this node is not ready: it is still joining/],
   ["failed", { state: LocalNodeState.NODE_ERROR, error: "bad certificate" }, /this node has failed: bad certificate/],
   [
     "a manager without its process",

@@ -80,7 +80,7 @@ test("a node that leaves the port alone on purpose is not searched for a program
   const { warnings } = await check(views, () => false);
   const advice = [
     "restart tswarmd there without --no-gossip, if the port is free",
-    "none is possible while port 7946 is needed for that other use",
+    "there is nothing to do; the node cannot use gossip as long as port 7946 is reserved for that other use",
   ];
   t.deepEqual(
     warnings.map(({ remedy }) => remedy),

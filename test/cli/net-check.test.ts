@@ -79,7 +79,7 @@ const rows: readonly (readonly [string, readonly CompletedProbe[], readonly RegE
   [
     "a firewall between the hosts that drops ESP",
     [checked(ENCRYPTED, silent, hostsAnswer), checked(TUNNEL, answered, hostsAnswer)],
-    [/though the tunnel of network ingress works; so IP protocol 50 \(ESP\) is dropped on the way$/],
+    [/though the tunnel of network ingress works; something between the hosts therefore drops IP protocol 50 \(ESP\)$/],
   ],
   [
     "one that drops every tunnel",
@@ -89,7 +89,7 @@ const rows: readonly (readonly [string, readonly CompletedProbe[], readonly RegE
   [
     "one that drops the packets of WireGuard",
     [checked(BY_WIREGUARD, silent, hostsAnswer), checked(ENCRYPTED, answered, hostsAnswer)],
-    [/though the tunnel of network shop works; so UDP port 4788 is dropped on the way$/],
+    [/though the tunnel of network shop works; something between the hosts therefore drops UDP port 4788$/],
   ],
   [
     "a host's own firewall, which stops each kind by itself",

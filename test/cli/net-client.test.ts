@@ -129,7 +129,7 @@ const INCIDENTS: Readonly<Record<string, readonly [Incident, RegExp]>> = {
   "a rule that limits a rate": [{ ways: [{ unclearRules: ["limit"] }] }, /^firewall unknown: .*limit/],
   "one of two addresses that is closed": [{ ways: [{ blockedBy: "a rule" }, {}] }, /^$/],
   "a port on another interface": [{ labels: { "tswarm.publish-on": "wg0:8080" }, ways: [] }, /^address failed: 203.0.113.7 arrives by eth0, and .* only on wg0/],
-  "a port on an address that the node lacks": [{ labels: { "tswarm.publish-on": "10.1.1.1:8080" } }, /^port failed: .* which the node does not have/],
+  "a port on an address that the node lacks": [{ labels: { "tswarm.publish-on": "10.1.1.1:8080" } }, /^port failed: .* this node has no such address/],
   "host mode": [HOST_MODE, /^$/],
   "host mode on another node": [{ ...HOST_MODE, on: "h2" }, /^port failed: .* has no task on this node/],
   "a task that does not listen": [{ message: `started${writeReport({ ports: SILENT }).message}`, unread: "too old" }, /^backend failed: .* 80\/tcp in 1 of 1 task/],
@@ -164,7 +164,7 @@ const INCIDENTS: Readonly<Record<string, readonly [Incident, RegExp]>> = {
   "any client, and a VPN without routes": [{ isAnyClient: true, labels: { "tswarm.publish-on": "wg0:8080" }, ways: [] }, /^address warning: no other machine can call wg0/],
   "any client, and a bad list": [{ isAnyClient: true, ...list("office") }, /^list failed: the allow list of web is invalid, and allows nothing/],
   "no task": [{ on: "" }, /^backend failed: .* \| tsctl why web$/],
-  "SCTP over IPv6": [{ ...SIX, to: "8080/sctp", port: { protocol: 2 } }, /^port failed: the relay/],
+  "SCTP over IPv6": [{ ...SIX, to: "8080/sctp", port: { protocol: 2 } }, /^port failed: IPv6 clients .* does not support SCTP/],
 };
 
 for (const [title, [incident, expected]] of Object.entries(INCIDENTS)) {

@@ -272,7 +272,10 @@ const INCIDENTS: Readonly<Record<string, readonly [Incident, RegExp]>> = {
     /^connection failed: web.1 has no free source port for 10.0.1.2:5432 \(EADDRNOTAVAIL\) \| .*ip_local_port_range/,
   ],
   "no source port for an outside host": [outside(NO_PORT), /no free source port for 198.51.100.7:443/],
-  "no buffers": [{ results: { all: { outcome: Outcome.UNREACHABLE, errorCode: "ENOBUFS" } } }, /no room .*ENOBUFS/],
+  "no buffers": [
+    { results: { all: { outcome: Outcome.UNREACHABLE, errorCode: "ENOBUFS" } } },
+    /ENOBUFS.*out of memory or buffer space/,
+  ],
   "a route in the caller that prohibits the virtual IP": [
     { results: { [VIP]: { outcome: Outcome.NO_ROUTE, errorCode: "EACCES" } } },
     /^network failed: web.1 has no route to 10.0.1.2:5432 \(EACCES\)/,

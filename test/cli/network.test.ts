@@ -37,7 +37,7 @@ test("network create --encrypted says which nodes cannot encrypt", async (t) => 
   peer.nodes = [...saying(problem), ...saying({ "tswarm.encryption": "ipsec" })];
   t.is(
     await create("--encrypted", "--ingress", "edge"),
-    "tsctl: warning: 1 of 2 nodes (host1) cannot encrypt it: published ports are unreachable there\n",
+    "tsctl: warning: 1 of 2 nodes (host1) cannot encrypt this network: published ports are unreachable there\n",
   );
   t.regex(
     await create("--encrypted", "--opt", "encrypted=false", "no"),

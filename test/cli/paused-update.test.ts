@@ -45,7 +45,7 @@ test("a port in host mode is shown as open while a task from before its restrict
   const stuck = "--constraint-add node.hostname==nowhere --update-progress-deadline 5s";
   await tsctl(`service update -d web --label-add tswarm.publish-on=127.0.0.1:8080 ${stuck}`);
   await cluster.pass(10_000);
-  t.regex(await tsctl("service scale -d web=1"), /scaling does not resume its paused update/);
+  t.regex(await tsctl("service scale -d web=1"), /its earlier update is still paused/);
   t.is(cluster.service(id)?.updateStatus?.state, UpdateState.PAUSED);
   for (const line of ["service ls", "service inspect --pretty web"]) t.notRegex(await tsctl(line), /0\.1:8080->/);
   t.regex(await tsctl("service ls"), /port 8080\/tcp stays open on its former addresses/);

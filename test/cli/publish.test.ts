@@ -39,7 +39,10 @@ const UPDATES: readonly (readonly [flags: Record<string, readonly string[]>, out
   [{ publishRm: ["80"], publishAdd: ["82:80"] }, "wg0:81->8/tcp wg1:81->8/tcp *:82->80/tcp"],
   [{ publishRm: ["8"], publishAdd: ["wg2:82:8"] }, "*:80->80/tcp wg2:82->8/tcp"],
   [{ publishRm: ["8"], publishAdd: ["82:8"], labelAdd: ["tswarm.publish-on=wg2:82"] }, "*:80->80/tcp wg2:82->8/tcp"],
-  [{ publishAdd: ["81:8"] }, /port 81\/tcp is published only on wg0, wg1; name an address, or 0.0.0.0/],
+  [
+    { publishAdd: ["81:8"] },
+    /port 81\/tcp is published only on wg0, wg1, .*; put an address before the port, or 0.0.0.0/,
+  ],
   [{ publishRm: ["8"], publishAdd: ["82:8"] }, /is published only on/],
   [{ publishRm: ["8"], publishAdd: ["81:9"] }, /is published only on/],
   [{ publishRm: ["wg2:81:8"] }, /port 81\/tcp has no address wg2/],
@@ -63,7 +66,7 @@ test("nodes without the address are named", (t) => {
   const nodes = [node("h1", "eth0=10.0.0.1,lo=127.0.0.1"), node("h2", "eth0=10.9.0.1"), node("h3")];
   const spec = created("10.0.0.0/24:80:80", "wg0:80:80");
   t.deepEqual(portWarnings(spec.endpoint!.ports, spec, nodes), [
-    "no node has the interface wg0; the ports open on that address when a node gets it",
+    "no node has the interface wg0; the ports stay closed on that address until a node has it",
   ]);
   t.deepEqual(closedPortWarnings({ nodes, services: [Service.fromPartial({ spec })], networks: [], tasks: [] }), [
     "db is not published on h2: no address matches 10.0.0.0/24, wg0",
@@ -79,7 +82,7 @@ test("a leader that cannot restrict ports is named", (t) => {
   };
   t.is(
     warnings({ engineVersion: "29.7.2" }),
-    "its ports may be open on all addresses, because the leader, h1, runs Docker",
+    "the service's ports may be open on all addresses instead of only the named ones, because the leader, h1, runs Docker",
   );
   t.regex(warnings({ engineVersion: "0.1.0" })!, /h1, runs an earlier release of tswarm$/);
   t.is(warnings({ engineVersion: "0.1.0" }, "80:80"), undefined);

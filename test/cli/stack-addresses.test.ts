@@ -93,7 +93,7 @@ const CASES: Readonly<Record<string, readonly [Case, string]>> = {
   "an error": [{ answer: { status: 502 } }, `web answers 502 at ${SHOP}`],
   "a gRPC server that resets a GET": [
     { labels: { "tswarm.http.protocol": "h2c" }, answer: { status: 502 } },
-    `${PUBLISHED}: it passes its check, but a GET gets 502`,
+    `${PUBLISHED}: it passes its health check, but a GET request gets status 502, which is normal for some gRPC servers`,
   ],
   "an API": [{ answer: { status: 404 } }, `web answers 404 at ${SHOP}`],
   "a redirect that the check has followed": [{ answer: { status: 302 } }, `web answers at ${SHOP}`],

@@ -192,7 +192,7 @@ async function asReader(t: ExecutionContext, cluster: Cluster): Promise<void> {
   cluster.control(["cluster", "client-certificate", "--read-only", "--output", file, "reader"]);
   const tsctl = `${process.execPath} ${CONTROL} -s ${cluster.remoteAddress("host1")} --certificate ${file}`;
   const check = (args: string) => shell(cluster, `${tsctl} net check ${args} 2>&1 || echo status $?`);
-  t.regex(check(""), /^Missing: probes of host1, host2, host3: .*nothing is known\nstatus 1\n$/s);
+  t.regex(check(""), /^Missing: probes of host1, host2, host3: .*the state of the network is unknown\nstatus 1\n$/s);
   t.regex(
     check(`${CLIENT} 8080`),
     /route +unknown .*It is not known whether it works at host1, host2, host3.\nstatus 1/s,

@@ -44,7 +44,7 @@ export async function checkConnections(t: ExecutionContext, cluster: Cluster): P
     "db:5435": "1 listener failed: the backlog of db.1 on port 5435 is full: 2 connections wait to be accepted",
     "tasks.wbe:80": "1 name failed: no service is called wbe; the nearest name is web",
     "web:8080":
-      "1 listener failed: 8080 is the published port, which only the nodes have; between tasks the port is 80",
+      "1 listener failed: 8080 is the published port, which is open only on the nodes' addresses; between tasks the port is 80",
   };
   t.deepEqual(await Promise.all(Object.keys(causes).map(last)), Object.values(causes));
   t.deepEqual(running(cluster, "db"), [before!]);

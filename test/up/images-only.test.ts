@@ -152,7 +152,7 @@ test("what else the files change is named, is in the history, and fails --strict
   t.deepEqual(images(), ["db:3", "web:3"]);
   t.regex(
     await admin("stack history shop"),
-    /release 4 has changed only images, and did not apply env CURRENCY of shop_web/,
+    /release 4 was deployed with --images-only, and so did not apply env CURRENCY of shop_web/,
   );
   t.regex(await admin("--format json stack history shop"), /"shop_web",\s*"fields":\s*\[\s*"env CURRENCY"/);
 

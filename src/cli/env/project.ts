@@ -19,7 +19,9 @@ export async function projectName(invocation: Invocation): Promise<string> {
     new FlagReader(invocation.flags).value("--project-name", checkProjectName) ??
     (await searchProject(invocation))?.name;
   if (name !== undefined) return name;
-  throw new UsageError("there is no Compose file in this folder or above it; name the project with --project-name");
+  throw new UsageError(
+    "cannot tell which project is meant, because there is no Compose file in this folder or above it; name the project with --project-name",
+  );
 }
 
 /** Returns the arguments with which a suggested command means the same project. */

@@ -20,7 +20,9 @@ export async function givenValues(invocation: Invocation): Promise<Values> {
   const file = new FlagReader(flags).value("--from-file", nonEmpty);
   const isNameAlone = args.length === 1 && !args[0]!.includes("=");
   if (file !== undefined && !isNameAlone)
-    throw new UsageError("--from-file needs exactly one argument, the name of a variable; leave out = and the value");
+    throw new UsageError(
+      "--from-file needs exactly one argument, the name of a variable; write NAME instead of NAME=VALUE, because the value comes from the file",
+    );
   if (isNameAlone) return { [checkedName(args[0]!, 0)]: await readValue(invocation, args[0]!, file) };
   const pairs = args.map((argument, at) => {
     const end = argument.indexOf("=");

@@ -87,7 +87,8 @@ function refuseOtherPlatform(
 
 function lackOfCopies(source: string, { holderIds, wantedCopies, problem }: ClusterImage): readonly string[] {
   if (holderIds.length >= wantedCopies) return [];
-  const reason = problem || 'the other copies are still being made; to follow them, run "tsctl image ls --cluster"';
+  const reason =
+    problem || 'the cluster is still copying the image to other nodes; to follow them, run "tsctl image ls --cluster"';
   return [`image ${source} has only ${holderIds.length} of ${wantedCopies} copies; ${reason}`];
 }
 

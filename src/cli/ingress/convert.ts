@@ -75,18 +75,20 @@ function failureOf({ services, notes, lacksFiles, lacksSettings }: Conversion, h
   ].filter(Boolean);
   const retry = steps.length > 0 ? `; to convert more, ${steps.join(", and ")}` : "";
   const accept = lacksSettings
-    ? "; if Traefik serves the public on the ports 80 and 443, add --assume-public to convert without its settings"
+    ? "; if Traefik serves the public on the ports 80 and 443, add --assume-public to convert without Traefik's own configuration"
     : "";
   const state =
     closed.length > 0
-      ? `: the cluster refuses labels with a policy ${UNCONVERTED}… until you create that policy or remove it from the label`
+      ? `: some labels name a placeholder policy ${UNCONVERTED}…; the cluster refuses those labels until you create that policy or remove it from the label`
       : "";
   return `not everything was converted${state}${retry}${accept}`;
 }
 
 async function composeInput(invocation: Invocation, others: readonly string[]): Promise<Input> {
   if (invocation.args.length > 0)
-    throw new UsageError("SERVICE names a running service: leave it out, or leave out --compose-file");
+    throw new UsageError(
+      "SERVICE cannot be combined with --compose-file; to convert a running service, omit --compose-file; to convert the file, omit SERVICE",
+    );
   const request = await readRequest(invocation);
   return readOrRefuse(() => readComposeInput(request, others));
 }

@@ -21,7 +21,10 @@ const disableIngress: Action = async (invocation) => {
   });
   const isDetached = flags.isSet("--detach");
   const status = isDetached ? await requireIngress(connection) : await waitForProxies(invocation);
-  if (status.settings?.isEnabled) throw new CommandError("another client has enabled the HTTPS proxy meanwhile");
+  if (status.settings?.isEnabled)
+    throw new CommandError(
+      "the HTTPS proxy is not disabled, because another client has enabled the HTTPS proxy meanwhile",
+    );
   if (!isDetached && status.stopping.length > 0) {
     printLaggards(invocation, status);
     throw new CommandError('the HTTPS proxy is disabled, but may still run on a node; see "tsctl ingress inspect"');

@@ -37,7 +37,7 @@ const enableIngress: Action = async (invocation) => {
   });
   if (change.after.dns?.provider && !change.before.dns && !(await requireIngress(connection)).settings?.dns) {
     throw new CommandError(
-      "a manager runs an earlier release of tswarm, and has dropped the --dns flags; upgrade all managers first",
+      "the --dns flags were not saved, because a manager runs an earlier release of tswarm; upgrade all managers, then run this command again",
     );
   }
   printWarnings(terminal, warningsOf(change, named));
@@ -55,7 +55,10 @@ const enableIngress: Action = async (invocation) => {
   }
   const status = await waitForProxies(invocation);
   const { settings, proxies } = status;
-  if (!settings?.isEnabled) throw new CommandError("another client has disabled the HTTPS proxy meanwhile");
+  if (!settings?.isEnabled)
+    throw new CommandError(
+      "the HTTPS proxy is not enabled, because another client has disabled the HTTPS proxy meanwhile",
+    );
   if (proxies.length === 0) {
     const wanted = settings.constraints.join(" and ") || "its constraints";
     throw new CommandError(
@@ -154,7 +157,7 @@ function warningsOf({ before, after }: SettingsChange, named: Partial<IngressSet
   if (dropped.length > 0) warnings.push(`the new settings replace ${nameList(dropped)}`);
   if (named.constraints?.every((one) => SELF_REPORTED.test(one)) && named.constraints.length > 0) {
     warnings.push(
-      "a node can meet this constraint by itself, because it reports its own host name and engine labels; to keep the TLS keys away from untrusted nodes, use node.labels.* instead",
+      "any node can make itself match this constraint, because it reports its own host name and engine labels; to keep the TLS keys away from untrusted nodes, use node.labels.* instead",
     );
   }
   if (named.trustedProxies?.some((one) => one.endsWith("/0"))) {

@@ -31,6 +31,6 @@ export async function checkSenders({ terminal }: Invocation, connection: Connect
   const covered = [...nodes.map(nodeName).sort(), ...(isCovered(bridge) ? [`the gateway subnet ${bridge}`] : [])];
   if (covered.length === 0) return;
   printWarnings(terminal, [
-    `--proxy-protocol-from covers ${nameList(covered)}; tasks there can forge their address, and their requests without the PROXY header fail; name only the load balancer's addresses`,
+    `--proxy-protocol-from covers ${nameList(covered)}; the proxy takes tasks there for a load balancer, so they can forge their address, and their requests without the PROXY header fail; name only the load balancer's addresses`,
   ]);
 }

@@ -22,7 +22,9 @@ async function setPaused(connection: Connection, argument: string, isPaused: boo
   const resumed = (await findJob(connection, service.id)).status;
   if (resumed.restorePause) await resumeRestored(connection, [service.id]);
   else if (resumed.isCronjob && resumed.isPaused) {
-    throw new CommandError(`job ${name} stays paused; set its label swarm.cronjob.enable to true`);
+    throw new CommandError(
+      `job ${name} stays paused, because a label disables its schedule; to resume the job, set its label swarm.cronjob.enable to true`,
+    );
   }
   return { id: service.id, name };
 }

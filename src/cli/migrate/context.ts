@@ -26,5 +26,7 @@ export async function thisHost({ connectNode, terminal, settings }: Invocation):
   host.engine.close();
   if (kind) throw new CommandError(unsupportedText(kind));
   // Only tswarmd knows whether the host has moved, or is between the two sides.
-  throw new CommandError(`the Docker Engine is in no swarm, and ${NO_DAEMON}`);
+  throw new CommandError(
+    `cannot tell whether this host has moved, because the Docker Engine is in no swarm, and ${NO_DAEMON}`,
+  );
 }

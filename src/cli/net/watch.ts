@@ -38,7 +38,7 @@ export async function watchConnections(invocation: Invocation, id: string, name:
   const connection = await invocation.connect();
   const objects = snapshotOf(await listFacts(connection));
   if (objects.tasksByService.get(id)?.some((task) => !hasEnded(task) && networkOfNode(task) === "host")) {
-    throw new CommandError(`service ${name} shares the host's network, whose traffic is not shown`);
+    throw new CommandError(`cannot watch service ${name}, because it uses the host's network`);
   }
   const watch = new Watch(invocation, connection, objects);
   const { signal } = watch.end;
@@ -127,7 +127,9 @@ class Watch {
       await terminal.pass(Buffer.from(events.map((event) => this.#line(nodeId, event)).join("")), "output");
       const host = hostOf(this.snapshot, nodeId);
       if (omitted > 0)
-        printWarnings(terminal, [`${host} has left out ${counted(omitted, "event")}, because there are too many`]);
+        printWarnings(terminal, [
+          `the output omits ${counted(omitted, "event")} of ${host}, because events occur there too fast to show them all`,
+        ]);
     }
   }
 

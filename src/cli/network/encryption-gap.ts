@@ -17,5 +17,5 @@ export function encryptionGap(encryption: Encryption, isIngress: boolean, nodes:
     return `${advice}; until then, ${isIngress ? "published ports are unreachable" : "its tasks stay pending"}`;
   const names = unable.slice(0, MAX_NAMED).map(nodeName).join(", ");
   const which = `${unable.length} of ${known.length} nodes (${names}${unable.length > MAX_NAMED ? " …" : ""})`;
-  return `${which} cannot encrypt it: ${isIngress ? "published ports are unreachable there" : "its tasks run on the other nodes"}`;
+  return `${which} cannot encrypt this network: ${isIngress ? "published ports are unreachable there" : "its tasks run on the other nodes"}`;
 }

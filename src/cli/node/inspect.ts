@@ -79,7 +79,7 @@ function describe(
     ["Hostname", nodeName(node)],
     ["Role", roleText(node)],
     ["Status", [nodeState(node), status?.message].filter(Boolean).join(": ")],
-    ["Reports", silence && `${silence}, so its facts and tasks may have changed`],
+    ["Reports", silence && `${silence}, so the details and tasks shown here may be out of date`],
     ["Availability", availability(node)],
     ["Address", status?.addr ?? ""],
     ["Public address", visitorAddress(node) ?? "unknown"],

@@ -24,7 +24,7 @@ import { type CertificateState, nodeCertificates } from "./certificate.js";
 import { agentOf, engineOf, unfitEngine } from "./containers.js";
 
 const RECOVERING =
-  "the manager's disk lost Raft entries that it had acknowledged; it does not vote until the leader has restored them";
+  "the manager's disk lost Raft entries that it had acknowledged; the manager does not vote until the leader has sent those entries again, which happens automatically";
 
 /** The states of certificates in docker's words. */
 const TLS_STATUSES: Readonly<Record<CertificateState, string>> = {

@@ -89,7 +89,10 @@ async function moveAll(
   for (;;) {
     const next = await nextVolume(connection, node, await list(), staying);
     if (next === undefined) return;
-    if (tried.has(next)) throw new ClientError(`volume ${next} was moved, but is now pinned to this node again`);
+    if (tried.has(next))
+      throw new ClientError(
+        `volume ${next} was moved, but is now pinned to this node again; to see where the volume is, run "tsctl volume ls"`,
+      );
     tried.add(next);
     // A move that is under way already is returned as it is.
     const request = { name: next, toNodeId: "" };

@@ -74,7 +74,7 @@ export async function findRestores(
       const bound = await askAll(restorable, nodeId);
       if (bound.every(([, { restore }]) => restore)) return [...free, ...bound];
     }
-    const problem = `no node was found for ${restorable.join(", ")} together: restore each with "tsctl backup restore VOLUME --to NODE"`;
+    const problem = `no single node can take all of the volumes ${restorable.join(", ")}; restore each with "tsctl backup restore VOLUME --to NODE"`;
     return [...free, ...restorable.map((volume): [string, BackupAnswer] => [volume, { problem }])];
   });
   return new Map(groups.flat());

@@ -16,7 +16,7 @@ export async function refuseNewestCopies(connection: Connection, node: Node): Pr
   const host = nodeName(node) || node.id;
   throw new DetailedError(
     `nothing was changed: ${host} has the newest copy of volume ${names.join(", ")}`,
-    ["It came there after the time of the state from which the cluster was recovered."],
+    ["The cluster was recovered from an older state, and the volume came to that host after that state was saved."],
     names.map((name) =>
       isDown(node)
         ? ["If the host is lost, first run", tsctl("backup restore", name, "--to", "NODE")]

@@ -64,7 +64,7 @@ export async function checkHostSilent(connection: Connection, node: Node, nodes:
       `the host of ${name} still answers probes; nothing was changed`,
       [
         `${answer.address} has answered ${answer.sender}.`,
-        "A database keeps running without tswarmd, and a restore would lose its newer writes.",
+        "A database on that host may still be running without tswarmd, and a restore would lose its newer writes.",
         "Start tswarmd on the host, or switch the host off and repeat this command.",
       ],
       [["To see why tswarmd is away", hostCommand(node, answer.address ?? "", "systemctl status tswarmd")]],

@@ -25,7 +25,7 @@ type Hint = readonly [purpose: string, command: string];
 
 const DOWN_TEXTS: Readonly<Record<DownReason, string>> = {
   data: "data is missing",
-  checkout: "data has to come from the project's checkout",
+  checkout: "data has to be copied again from the project folder",
   image: "only the lost host had the image",
   node: "no other node has what the constraints, devices or privileges ask for",
 };
@@ -52,7 +52,9 @@ export function recoveryText(node: Node, { data, services, removesNode }: Recove
     ),
     ...(starting.length > 0 ? [`- started on other nodes: ${namesOf(starting)}`] : []),
     ...downLines(services).map((line) => `- ${line}`),
-    removesNode ? removal : `- ${name} stays in the cluster until all its data is restored or given up`,
+    removesNode
+      ? removal
+      : `- ${name} stays in the cluster until all its data is restored, or given up with --accept-loss`,
     ...(data.some(({ fate }) => fate === "restored") ? ["What was written after a backup is lost."] : []),
     `Make sure that ${name} is switched off. A host that is only cut off keeps running its databases, and clients may still write to them.`,
   ];
@@ -62,7 +64,7 @@ function fateText(data: PlannedData, nowMs: number): string {
   const { fate, restore, problem, volume } = data;
   const age = restore && humanDuration(Math.max(1000, nowMs - timestampMs(restore.snapshot?.time)));
   if (fate === "restored") return `restored on ${restore!.nodeName} from a backup that is ${age} old`;
-  if (fate === "deferred") return "left as it is, since its services would start without their other data";
+  if (fate === "deferred") return "not restored yet, since its services would then start without their other data";
   if (fate === "left")
     return `not pinned, and there is no copy; ${data.services.join(", ")} already started without this data`;
   const lack = volume ? "NO BACKUP" : "NO BACKUP, since it is not pinned";

@@ -41,7 +41,9 @@ export async function restoreAndRetire(invocation: Invocation, connection: Conne
     ...new Set(first.data.flatMap(({ fate, warnings = [] }) => (fate === "restored" ? warnings : []))),
     // An earlier run of the same command may have given it up.
     ...accepted.flatMap((one) =>
-      data.some((known) => isAccepted(known, [one])) ? [] : `--accept-loss ${one} has no effect: it is not on ${name}`,
+      data.some((known) => isAccepted(known, [one]))
+        ? []
+        : `--accept-loss ${one} has no effect: no volume or path of that name is on ${name}`,
     ),
   ]);
   if (flags.dryRun === true) return;

@@ -149,7 +149,9 @@ async function checkDeparture(connection: Connection, node: Node): Promise<void>
 async function checkNoVolumes(connection: Connection, node: Node): Promise<void> {
   const held = heldBy(node.id, await listPins(connection)).filter(({ services }) => services.length > 0);
   if (held.length === 0) return;
-  throw new ClientError(`${nameList(held.map(({ name }) => name))} must move first; add a node, or move it by hand`);
+  throw new ClientError(
+    `the node cannot be retired while it holds volume ${nameList(held.map(({ name }) => name))}; add a node, or run "tsctl volume move VOLUME --to NODE"`,
+  );
 }
 
 /** The cluster may have changed since the plan was made, and the next steps cannot be undone. */
@@ -168,7 +170,7 @@ async function waitForTasks(invocation: Invocation, connection: Connection, node
     );
     if (left.length === 0) return true;
     if (isDown(await findNode(connection, node.id)))
-      throw new ClientError("the node went down before its tasks stopped");
+      throw new ClientError("the node was not retired, because it went down before its tasks stopped");
     // One task is explained at a time, so that a node with many does not fill the screen.
     const first = left.reduce((one, other) => (one.id < other.id ? one : other));
     const tasks = await listTasks(connection, { serviceIds: [first.serviceId] });

@@ -38,7 +38,11 @@ export async function waitForMembers(invocation: Invocation, manager: Connection
       }
       return members.length === 0 ? true : undefined;
     };
-    return pollOrFail(options, attempt, (time) => `the drain of node ${name} continues after ${time} (--timeout)`);
+    return pollOrFail(
+      options,
+      attempt,
+      (time) => `stopped waiting after ${time} (--timeout); the drain of node ${name} continues`,
+    );
   });
 }
 

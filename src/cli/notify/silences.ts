@@ -97,7 +97,7 @@ async function findProblem(
     );
   if (found) return problemId(found);
   const kinds = [...new Set(problems.map(({ kind }) => kind))];
-  const present = kinds.length > 0 ? `the present kinds are ${nameList(kinds)}` : "the cluster has none now";
+  const present = kinds.length > 0 ? `the present kinds are ${nameList(kinds)}` : "the cluster has no problems now";
   throw new NotFoundError(`--problem: ${argument} is neither the kind nor the key of a problem; ${present}`);
 }
 

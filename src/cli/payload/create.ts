@@ -52,7 +52,10 @@ export function createPayload(kind: PayloadKind): Action {
     const spec = ConfigSpec.fromPartial({ annotations: { name, labels }, data, templating });
     const connection = await invocation.connect();
     const made = await kind.create(connection, spec);
-    if (!made) throw new CommandError(`the manager created the ${kind.name} but returned no ID`);
+    if (!made)
+      throw new CommandError(
+        `the manager created the ${kind.name} but returned no ID; this is a bug, please report it`,
+      );
     printChanged(invocation, [{ id: made.id, name }], "id");
   };
 }

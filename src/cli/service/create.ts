@@ -24,7 +24,8 @@ export const createService: Action = async (invocation) => {
   const said = await warnOfVolumes(invocation, connection, { current: undefined, spec });
   const { service, report } = await writeNewService(connection, spec, { resolve: resolveFor(draft.image) });
   warnOfImages(invocation, report, found.image);
-  if (service === undefined) throw new CommandError("the manager created the service but returned no ID");
+  if (service === undefined)
+    throw new CommandError("the manager created the service but returned no ID; this is a bug, please report it");
   const name = spec.annotations?.name ?? "";
   printChanged(invocation, [{ id: service.id, name }], "id");
   await warnOfPorts(invocation, connection, spec, undefined, said);

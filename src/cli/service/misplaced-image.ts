@@ -26,7 +26,7 @@ export function refuseImageAsArgument(service: Service, [first = ""]: readonly s
   const own = workload.kind === "container" ? parseImage(workload.spec.image) : undefined;
   if (workload.kind === "process") {
     throw new UsageError(
-      `${first} looks like an image, but ${serviceName(service)} runs a process; create a new service`,
+      `${first} looks like an image, but ${serviceName(service)} runs a process instead of a container; to run the image, create a new service`,
     );
   }
   if (own && normalizedName(own) === normalizedName(image)) {

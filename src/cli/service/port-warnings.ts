@@ -49,7 +49,7 @@ export function portWarnings(
     ),
     ...absent.map((address) => {
       const what = isInterface(address) ? "the interface" : address.includes("/") ? "an address in" : "the address";
-      return `no node has ${what} ${address}; the ports open on that address when a node gets it`;
+      return `no node has ${what} ${address}; the ports stay closed on that address until a node has it`;
     }),
     ...(named.size > 0 ? leaderWarnings(nodes) : []),
   ];
@@ -60,7 +60,9 @@ function leaderWarnings(nodes: readonly Node[]): readonly string[] {
   const leader = nodes.find(({ managerStatus }) => managerStatus?.leader);
   if (!leader?.description || hasFeature(leader.description, "publish-address")) return [];
   const runs = isDockerNode(leader.description) ? "Docker" : "an earlier release of tswarm";
-  return [`its ports may be open on all addresses, because the leader, ${nodeName(leader)}, runs ${runs}`];
+  return [
+    `the service's ports may be open on all addresses instead of only the named ones, because the leader, ${nodeName(leader)}, runs ${runs}`,
+  ];
 }
 
 /**

@@ -45,7 +45,9 @@ export const scaleServices: Action = async (invocation) => {
 
 function pauseWarnings(service: Service): readonly string[] {
   if (!isPaused(service)) return [];
-  return [`service ${serviceName(service)} is scaled, but scaling does not resume its paused update`];
+  return [
+    `service ${serviceName(service)} is scaled, but its earlier update is still paused; scaling does not resume an update`,
+  ];
 }
 
 /** Defines `tsctl service scale` and its flags. */

@@ -34,7 +34,7 @@ export function chooseContext(
     const sockets = others(name).map((address) => parseSocketAddress(address, `context ${name}`));
     if (fits(name)) return { name, kept: sockets.flatMap((socket) => (socket.kind === "ssh" ? socket.hosts : [])) };
     throw new UsageError(
-      `--name: the context ${name} has other hosts; choose another name, or first run "tsctl context rm ${name}"`,
+      `--name: the context ${name} already exists, and points to other hosts; choose another name, or first run "tsctl context rm ${name}"`,
     );
   }
   if (name !== undefined) return { name, kept: [] };

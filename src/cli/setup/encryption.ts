@@ -143,7 +143,9 @@ class Trial {
       );
     }
     if (!canProbe)
-      this.#options.say(`${name} was not tried between the hosts, because the ingress network does not use it`);
+      this.#options.say(
+        `${name} was not tested between the hosts; setup tests over the ingress network, which does not use ${name}`,
+      );
   }
 
   async replaceIngress(kind: Encryption | "none"): Promise<void> {
@@ -173,7 +175,7 @@ class Trial {
         return late.length === 0 ? nodes : undefined;
       },
       () =>
-        `encryption cannot be tried while ${nameList(late)} is not ready; start the node, or remove it with "tsctl node rm"`,
+        `encryption cannot be tested while ${nameList(late)} is not ready; start the node, or remove it with "tsctl node rm"`,
     );
   }
 

@@ -44,7 +44,7 @@ export function* hostProblems(host: HostFacts, wants: HostWants): Iterable<Findi
     return yield error("docker-swarm", "this host is in a Docker swarm", advice);
   }
   if (host.otherEngine === "snap") {
-    const advice = "copy the snap's volumes, then replace the snap with the package docker.io";
+    const advice = "back up the Docker volumes of the snap, then replace the snap with the package docker.io";
     yield error("snap", "tswarm cannot use Docker from the snap", advice);
   }
   if (host.otherEngine === "podman")
@@ -95,7 +95,7 @@ export function* hostWarnings(host: HostFacts): Iterable<Finding> {
     yield warning("own-firewall", found);
   }
   if (host.forwardRestriction !== undefined) {
-    const found = say`the host's firewall restricts forwarding (${host.forwardRestriction}); so setup adds no rule for published ports`;
+    const found = say`the host's firewall restricts forwarding (${host.forwardRestriction}); setup therefore adds no rule for published ports, and clients may be unable to reach those ports`;
     const advice =
       'allow the clients of each published port with "ufw route allow proto tcp from CLIENT to any port PORT"';
     yield warning("restricted", found, advice);

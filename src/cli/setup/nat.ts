@@ -25,7 +25,11 @@ export function translateHosts(observed: readonly HostFacts[], values: readonly 
     const device = host?.routes.find(({ range }) => range.family === 4 && range.length === 0)?.device;
     const refuse = (code: string, found: Phrase) => problems.push(error(code, say`${value}: ${found}`));
     if (name === value && (!host || own || !ipv4Of(value))) advertise.push(value);
-    else if (!host) refuse("no-host", say`${name} is not among the hosts on the command line`);
+    else if (!host)
+      refuse(
+        "no-host",
+        say`${name} is not among the hosts on the command line; before the =, write one of the hosts that you gave to setup`,
+      );
     else if (twin)
       refuse(
         "shared",
@@ -33,7 +37,10 @@ export function translateHosts(observed: readonly HostFacts[], values: readonly 
       );
     else if (!hosts.includes(host)) refuse("twice", say`${host.label} was given another address already`);
     else if (!own && !device)
-      refuse("no-route", say`${host.label} has no default route for IPv4, so it is not behind NAT`);
+      refuse(
+        "no-route",
+        say`${host.label} does not have this address, and cannot be behind NAT, because it has no default route for IPv4`,
+      );
     else {
       const ipv6 = host.addresses.filter((one) => familyOf(one.address) === 6);
       const named = { ...(own ?? { device: device!, address, isTranslated: true }), isNamed: true };

@@ -174,7 +174,11 @@ export function planSetup(
   for (const { label } of options.gatewaySubnet ? hosts.filter(nodeOf) : []) {
     const advice = 'to change the subnet, log in to the host and run "tsctl net gateway SUBNET"';
     warnings.push(
-      about(label).warning("gateway-kept", "this host is a node already, and keeps its gateway subnet", advice),
+      about(label).warning(
+        "gateway-kept",
+        "this host is a node already, so setup does not change its gateway subnet",
+        advice,
+      ),
     );
   }
   if (cluster && !["none", "pending"].includes(cluster.encryption) && !options.mayEncrypt) {
@@ -223,7 +227,7 @@ function identityProblem(
   if (!host.node && host.hasState) {
     const advice =
       'if its cluster is no longer needed, "apt purge tswarm" deletes the state of the node; otherwise, on the host, run "systemctl start tswarmd"';
-    return error("no-answer", "this host was a node of a cluster, but tswarmd does not answer", advice);
+    return error("no-answer", "this host still has the state of a cluster node, but tswarmd does not answer", advice);
   }
   if (hasIdentity(host)) {
     const leave = 'if that cluster does not need the host, log in to the host and run "tsctl leave"';
@@ -258,10 +262,15 @@ function chooseManagers(
   const problems: Finding[] = [];
   const { error } = about("--managers");
   const most = present + candidates.length;
-  const demoting = say`the cluster has ${present} managers, and setup demotes none`;
+  const demoting = say`the cluster has ${present} managers, which is more than you asked for; setup does not demote managers`;
   if (count < present) problems.push(error("too-few", demoting, 'to demote a manager, run "tsctl node demote NODE"'));
   if (count > most)
-    problems.push(error("too-many", say`the named hosts are enough for only ${counted(most, "manager")}`));
+    problems.push(
+      error(
+        "too-many",
+        say`the named hosts are enough for only ${counted(most, "manager")}; name more hosts, or ask for fewer managers`,
+      ),
+    );
   return { count, promoted: candidates.slice(0, Math.max(0, count - present)), problems };
 }
 

@@ -165,7 +165,7 @@ function readRequest({ args, flags: values, typed, terminal }: Invocation) {
   const target = targetFlag(typed);
   if (target)
     throw new UsageError(
-      `${target} cannot be used with setup; the first host says which cluster is meant; to name the context, use --name`,
+      `${target} cannot be used with setup, which connects by SSH to the hosts in its arguments; omit ${target}; to name the context that setup saves, use --name`,
     );
   if (args.length > MAX_HOSTS)
     throw new UsageError(`name at most ${MAX_HOSTS} hosts, and add the others in a further run`);

@@ -84,7 +84,10 @@ export async function beginDeployment(given: Invocation, folder?: string): Promi
     throw new UsageError("--rollback-on-failure: cannot be combined with --detach");
   }
   if (flags.isSet("--keep-images"))
-    flags.refuse(["--with-registry-auth"], "cannot be combined with --keep-images, with which nodes need no login");
+    flags.refuse(
+      ["--with-registry-auth"],
+      "cannot be combined with --keep-images; the nodes then get the images from the cluster and need no registry login, so omit --with-registry-auth",
+    );
   // The flag is validated now, so that a wrong value does not fail only after the builds.
   readResolve(flags);
   return {
@@ -224,7 +227,7 @@ function refusePrivileges(rights: readonly NewRight[]): void {
   const texts = rightsTexts(rights.filter(({ isPrivilege }) => isPrivilege));
   if (texts.length === 0) return;
   throw new CommandError(
-    `nothing was changed: ${texts.join("; ")}; to grant that, add --allow-privileges; otherwise remove these keys, which docker and earlier versions of tsctl ignore`,
+    `nothing was changed: ${texts.join("; ")}; to grant these privileges, add --allow-privileges; otherwise remove these keys from the Compose file; docker and earlier versions of tsctl ignore these keys`,
   );
 }
 

@@ -71,7 +71,9 @@ export async function showDifferences(
     }
     if (!isPruned && plan.orphans.length > 0) {
       const names = plan.orphans.map(({ kind, name }) => `${kind} ${name}`).join(", ");
-      terminal.writeError(`not in the files, and removed only by a deployment with --prune: ${visible(names)}\n`);
+      terminal.writeError(
+        `these are in the cluster but not in the Compose files, and only a deployment with --prune removes them: ${visible(names)}\n`,
+      );
     }
     if (!differs)
       terminal.writeError(`${visible(upToDateText(plan.stack, flags.isSet("--images-only"), lost.length > 0))}\n`);

@@ -74,7 +74,9 @@ function remarksOn(release: Release, obstacle: string | undefined): readonly str
     doubt === Doubt.BROKEN && "did not converge",
     origin?.filesCommit &&
       `was deployed from commit ${origin.filesCommit.slice(0, SHORT_COMMIT)} without --build, so its images are older than that commit`,
-    ...(origin?.unapplied ?? []).map((one) => `has changed only images, and did not apply ${unappliedText(one)}`),
+    ...(origin?.unapplied ?? []).map(
+      (one) => `was deployed with --images-only, and so did not apply ${unappliedText(one)}`,
+    ),
   ].flatMap((text) => (text ? `release ${number} ${text}` : []));
 }
 

@@ -13,7 +13,7 @@ import type { StackDisplay } from "./display.js";
 /** The settings of a deployment of held services. */
 export const ENDING_HOLDS = { endsHolds: true, rollsBack: false, isDefaultUndo: false } as const;
 export const NO_UNDO =
-  "if this deployment fails, it is not rolled back, because the recovered release may be older than the running services";
+  "if this deployment fails, it is not rolled back, because the cluster was recovered from saved state, whose last release may be older than the running services";
 
 /**
  * Checks that a plan may end the holds of its services. The hold of one that is written ends with that write.
@@ -33,7 +33,9 @@ export async function settleHolds(
   if (refusal) throw refusal;
   await endHolds(connection, [], deployment);
   for (const name of [...deployment.writtenNames, ...deployment.keptNames])
-    display.tell(`service ${name} was on hold since the cluster was recovered, and this deployment ends the hold`);
+    display.tell(
+      `service ${name} was on hold since the cluster was recovered, so the cluster left its tasks unchanged; this deployment ends the hold`,
+    );
   return () => endHolds(connection, deployment.keptNames, deployment);
 }
 
@@ -50,7 +52,9 @@ export async function holdWarnings(connection: Connection, plan: StackPlan): Pro
   const effect = oldFilesRefusal(services, plan)
     ? "would be refused, because these files are older than the running services"
     : "replaces the running tasks, whose settings may be newer than those that this plan shows";
-  return [`the cluster has kept ${names} on hold since it was recovered; a deployment ${effect}`];
+  return [
+    `the cluster was recovered from saved state, and has kept ${names} on hold (unchanged) since then; a deployment ${effect}`,
+  ];
 }
 
 function isOf({ services }: StackPlan): (held: HeldService) => boolean {
@@ -76,7 +80,7 @@ function oldFilesRefusal(held: readonly HeldService[], plan: StackPlan): ClientE
     `nothing was changed: these files are older than the running version of ${nameList(names)}`,
     [
       `The files match the state from which the cluster was recovered, but ${plan.stack} was changed later.`,
-      "Deploy your newest files. Going back to the older files may undo an allow list or a password.",
+      "Deploy your newest files. The older files may undo later changes, such as a stricter allow list or a new password.",
     ],
     [["To go back anyway", tsctl("recovery release", ...names)]],
   );

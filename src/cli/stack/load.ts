@@ -261,7 +261,7 @@ async function withKeptImages(
   }
   const notes = images.flatMap(({ service, text, copy }) => {
     if (copy && ((copies && service.resolve) || resolve) !== "always") return [];
-    if (copies) return `would copy ${text} to the cluster, and deploy it if it differs`;
+    if (copies) return `would copy ${text} to the cluster, and deploy it if it differs from the running image`;
     return copy
       ? `${text} is taken from the cluster's copy, not from its registry; add --keep-images to copy it again`
       : [];

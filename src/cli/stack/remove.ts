@@ -52,7 +52,7 @@ const removeStacks: Action = async (invocation) => {
   } catch (error) {
     if (!interrupt.signal.aborted) throw error;
     display.conclude(
-      "stopped waiting: the services are removed; run the command again to remove their networks, secrets and configs",
+      "stopped waiting: the services are removed, but the rest of the stack may remain; run the command again to remove their networks, secrets and configs",
     );
     return ExitCode.interrupted;
   } finally {

@@ -126,6 +126,6 @@ function showPlan(invocation: Invocation, plan: RollbackPlan, hasChanges: boolea
   } else {
     for (const note of plan.notes ?? []) terminal.writeError(`${visible(note)}\n`);
     if (flags.dryRun === true)
-      terminal.writeError(`nothing to change: the services are those of release ${plan.release.number}\n`);
+      terminal.writeError(`nothing to change: the services already match release ${plan.release.number}\n`);
   }
 }

@@ -84,7 +84,9 @@ export async function carryOut(
     if (cancel.signal.aborted) return;
     // SIGTERM often comes with a closed terminal, and the cancellation must survive that.
     terminal.outlastHangUp?.();
-    display.tell(`cancelling the deployment, after any running handover${plan.rollsBack ? " or migration" : ""}`);
+    display.tell(
+      `cancelling the deployment; any switch from an old service to its replacement${plan.rollsBack ? " or any migration" : ""} that has begun is finished first`,
+    );
     cancel.abort();
   });
   let cause: FailureCause | undefined;
@@ -158,7 +160,7 @@ async function stoppedNote(connection: Connection, { stack, origin, handovers }:
   if (!stopped?.length) return "";
   const advice = origin?.restores
     ? "repeat the rollback, or deploy with --prune"
-    : `deploy with --prune to go on, or go back with "tsctl stack rollback ${stack}"`;
+    : `to finish the change, deploy with --prune; to undo it, run "tsctl stack rollback ${stack}"`;
   return `${stopped.length === 1 ? "service" : "services"} ${stopped.map(serviceName).join(", ")} ${stopped.length === 1 ? "stays" : "stay"} stopped; ${advice}`;
 }
 
@@ -175,7 +177,7 @@ async function failureOf(
     cause.task && unlessFailed(listTasks(connection, { idPrefixes: [cause.task.id] })),
   ]);
   const notes = [
-    failure!.isOld ? `service ${failure!.service} did not run before this deployment either` : "",
+    failure!.isOld ? `service ${failure!.service} was already not running before this deployment` : "",
     state === State.INTERRUPTED ? "stopped waiting for the rollback" : "",
     state === State.SUPERSEDED ? supersededText(deployment) : "",
     stopped,

@@ -96,7 +96,7 @@ const CASES: Readonly<Record<string, Case>> = {
     /^--managers: the named hosts are enough for only 2/,
     { managers: 3 },
   ],
-  "no manager is demoted": [[leader], cluster("ABC"), /demotes none/, { managers: 1 }],
+  "no manager is demoted": [[leader], cluster("ABC"), /does not demote managers/, { managers: 1 }],
   "all is done": [[leader, member("b", "a"), member("c", "a")], cluster("ABC"), "A B C"],
   "killed after the installation": [[fresh("a", { version: VERSION }), b], undefined, "A+ b+!"],
   "killed before the promotions": [[leader, member("b", "a"), member("c", "a")], cluster("ABc"), "A B C^"],
@@ -301,7 +301,7 @@ test("setup extends the context of its cluster, and replaces no other", (t) => {
   t.deepEqual(choose("a", undefined, true), { name: "web-2", kept: [] });
   t.deepEqual(choose("x"), { name: "web-2", kept: [] });
   t.deepEqual(choose("a", "shop"), { name: "shop", kept: [] });
-  t.throws(() => choose("x", "web"), { message: /has other hosts/ });
+  t.throws(() => choose("x", "web"), { message: /points to other hosts/ });
 });
 
 test("the plan names the context that stops being the current one", (t) => {
@@ -333,7 +333,7 @@ test("setup refuses what cannot work behind NAT", (t) => {
       .join("\n");
   const [a, b] = ["a=203.0.113.1", "b=203.0.113.2"] as const;
   const pair = [fresh("a"), fresh("b")];
-  t.regex(refusals(pair, ["z=203.0.113.1"]), /z is not among the hosts on the command line$/);
+  t.regex(refusals(pair, ["z=203.0.113.1"]), /z is not among the hosts on the command line; before the =/);
   t.regex(refusals(pair, [a, "a=203.0.113.9"]), /another address already$/);
   t.regex(refusals(pair, [a, "b=203.0.113.1"]), /^a has the same address 203.0.113.1/);
   for (const one of [a, b]) t.regex(refusals(pair, [one]), /HOST=ADDRESS/);
@@ -357,7 +357,7 @@ test("--gateway-subnet is for new hosts, and the plan says that nodes keep their
   );
   t.regex(
     planText(plan, options, "a"),
-    /Give tswarm0 on \S*b the subnet 10.9.0.0\/20.*a: this host is a node already, and keeps its gateway subnet/s,
+    /Give tswarm0 on \S*b the subnet 10.9.0.0\/20.*a: this host is a node already, so setup does not change its gateway subnet/s,
   );
 });
 

@@ -96,7 +96,9 @@ test("an existing stack gains a privilege only with the flag", async (t) => {
   const refused = await stack("deploy", loose);
   t.is(refused.status, 1);
   t.true(
-    oneLine(refused.stderr).startsWith(`tsctl: nothing was changed: ${gains}; to grant that, add --allow-privileges`),
+    oneLine(refused.stderr).startsWith(
+      `tsctl: nothing was changed: ${gains}; to grant these privileges, add --allow-privileges`,
+    ),
   );
   t.is(web().labels["com.tswarm.privileged"], undefined);
   const added = await stack("deploy", `services: { web: { image: a }, more: { image: a, privileged: true } }`);

@@ -117,7 +117,10 @@ for (const way of ["the new file", "the old file", "a rollback"]) {
     const first = begin(deploy({ new: WEB }));
     await first.untilError("waiting for the tasks of shop_old to end");
     first.signal("SIGINT");
-    t.regex((await first.outcome).stderr, /shop_old stays stopped; deploy with --prune .*"tsctl stack rollback shop"/);
+    t.regex(
+      (await first.outcome).stderr,
+      /shop_old stays stopped; .*deploy with --prune; .*"tsctl stack rollback shop"/,
+    );
     t.is(service("shop_new"), undefined);
     const name = way === "the new file" ? "new" : "old";
     const second = begin(way === "a rollback" ? `stack rollback --yes ${WAIT} shop` : deploy({ [name]: WEB }));

@@ -72,7 +72,8 @@ export class ImageArchive {
   async describe(sizes: ReadonlyMap<string, number>): Promise<ImageDescription> {
     const { os, architecture, variant, config, rootfs } = this.configuration;
     const platform = readPlatform(`${os}/${architecture}${architecture === "arm" && variant ? `/${variant}` : ""}`);
-    if (!os || !architecture || !platform) throw new Error("the image names no platform that a node can have");
+    if (!os || !architecture || !platform)
+      throw new Error("the image's configuration has no valid operating system and architecture");
     const layers: Blob[] = [];
     for (const digest of rootfs?.diff_ids ?? []) {
       let sizeBytes = sizes.get(digest) ?? 0;

@@ -112,7 +112,7 @@ async function upload(
   };
   const stored = async () => {
     for await (const _ of call.responses) return;
-    throw new RpcError("the upload of a layer has ended without an answer", Status.UNAVAILABLE);
+    throw new RpcError("the cluster did not confirm the upload of a layer; push the image again", Status.UNAVAILABLE);
   };
   try {
     const done = new Promise<void>((resolve, reject) => {

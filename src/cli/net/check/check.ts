@@ -58,7 +58,7 @@ const checkNet: Action = async (invocation) => {
     const reason =
       docker.length > 0
         ? "only tswarm's nodes send probes"
-        : "the cluster has one node and no published ports that it can call";
+        : "the cluster has only one node, and no published port that can be probed";
     throw new CommandError(`nothing to check: ${reason}`);
   }
   const { terminal, settings } = invocation;
@@ -142,7 +142,8 @@ function print(
   const open = unsent === 0 ? "" : `; the result of ${unsent} more is unknown`;
   const hidden = clients.length === 0 ? "" : "; some tasks do not see their clients' addresses";
   const loss = lossy.length === 0 ? "" : "; some tunnels lose packets";
-  const verdict = sent === 0 ? "no probe has a result, so nothing is known" : `${outcome}${open}${loss}${hidden}`;
+  const verdict =
+    sent === 0 ? "no probe has a result, so the state of the network is unknown" : `${outcome}${open}${loss}${hidden}`;
   const blocks = [
     renderCauses(rows, terminal.outputColumns()),
     proseLines(notes),

@@ -43,5 +43,7 @@ function listWarnings(nodes: readonly Node[], service: Service): readonly string
   if (list.problem) return [`all ports of ${name} are closed: ${list.problem}`];
   const older = nodes.filter(({ description }) => lacksFeature(description, "allow-lists")).map(nodeName);
   if (older.length === 0) return [];
-  return [`${name} is not published on ${nameList(older.sort())}: ${ALLOW_FROM_LABEL} needs this release of tswarm`];
+  return [
+    `${name} is not published on ${nameList(older.sort())}: ${ALLOW_FROM_LABEL} needs this release of tswarm; upgrade tswarm there`,
+  ];
 }

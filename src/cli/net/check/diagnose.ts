@@ -280,7 +280,7 @@ class Diagnosis {
     if (blocked) return blocked;
     const open = this.#openTunnelBeside(one);
     const found = open
-      ? say`no packets pass the tunnel, though the tunnel of ${describeSubject(open)} works; so ${packets} is dropped on the way`
+      ? say`no packets pass the tunnel, though the tunnel of ${describeSubject(open)} works; something between the hosts therefore drops ${packets}`
       : "no packets pass the tunnel";
     const allow = say`allow ${packets} between the hosts, in both directions${advice}`;
     return this.#lost(one, { ...cause("tunnel-closed", found, allow), fault: `tunnel ${packets}` });
@@ -322,7 +322,7 @@ class Diagnosis {
     );
     const tunnel = lost.find((one) => one.nodeId === toNodeId) ?? lost.find((one) => one.toNodeId === toNodeId);
     if (!tunnel) return undefined;
-    const message = say`no answer: the tunnel from ${tunnel.from} to ${tunnel.to} loses TCP`;
+    const message = say`no answer: the tunnel from ${tunnel.from} to ${tunnel.to} drops TCP packets`;
     return { ...this.#onlyTcp(tunnel), message };
   }
 
@@ -410,7 +410,8 @@ class Diagnosis {
     const [first, ...others] = items;
     if (!first) return undefined;
     const more = others.length > 0 ? say` and ${others.length} more` : "";
-    const inspect = '"tsctl net inspect" shows each node\'s kernel state; nodes repair drift within seconds';
+    const inspect =
+      '"tsctl net inspect" shows each node\'s kernel state; a node normally repairs wrong kernel state by itself within seconds';
     const remedy = wholeRemedy(first, items);
     const found = say`${first.kind} ${first.key} is ${itemState(first)}${more}`;
     return { ...cause("drift", found, remedy || inspect), fault: `drift ${nodeId}`, ...(remedy && { faultAt: host }) };

@@ -27,7 +27,7 @@ export interface GossipWarning extends Finding {
 
 const ADVICE = {
   [Cause.DISABLED]: "restart tswarmd there without --no-gossip, if the port is free",
-  [Cause.PORT_RESERVED]: say`none is possible while port ${GOSSIP_PORT} is needed for that other use`,
+  [Cause.PORT_RESERVED]: say`there is nothing to do; the node cannot use gossip as long as port ${GOSSIP_PORT} is reserved for that other use`,
   [Cause.FAILED]: 'to see which program holds the port, run "tsctl doctor" on that node',
 };
 

@@ -117,14 +117,16 @@ export function entrancesOf(snapshot: ClusterSnapshot, { host, port: asked }: Cl
 export function withoutPort({ node, service, config, task }: Entrance): string | undefined {
   const name = serviceName(service);
   if (config.publishMode === PublishMode.HOST && config.publishedPort === 0)
-    return `${name} publishes the port in host mode without a fixed number, and this node has assigned it none`;
+    return `${name} publishes the port in host mode without a fixed number, and no port number is assigned on this node`;
   if (config.publishMode === PublishMode.HOST && !task)
     return `${name} publishes the port in host mode, and has no task on this node`;
   const { addressesOf, problem } = restrictionOf(service.spec);
   if (problem) return `all ports of ${name} are closed: ${problem}`;
   const only = addressesOf(config);
   const isClosed = only && openAddresses(node, only)?.length === 0;
-  return isClosed ? `${name} publishes the port only on ${nameList(only)}, which the node does not have` : undefined;
+  return isClosed
+    ? `${name} publishes the port only on ${nameList(only)}, and this node has no such address`
+    : undefined;
 }
 
 /** Behind NAT, a packet for the node's public address arrives with the host's own. */

@@ -72,7 +72,11 @@ function portStep(question: ClientQuestion, entrance: Entrance): Finding {
   const isRelayed = requestOf(question, entrance).delivery === Delivery.RELAYED;
   if (isRelayed && question.port.protocol === "sctp") {
     const remedy = run("service update --label-add tswarm.ports.ipv6=native", name);
-    return PORT.error("not-relayed", "the relay for IPv6 clients does not carry SCTP", remedy);
+    return PORT.error(
+      "not-relayed",
+      "IPv6 clients reach this port through tswarm's relay, which does not support SCTP",
+      remedy,
+    );
   }
   const found = say`${name}, in ${task ? "host mode" : "the routing mesh"}${isRelayed ? ", through the relay for IPv6" : ""}`;
   return PORT.ok("published", found);
@@ -135,7 +139,10 @@ function waySteps(
   const firewall = blockedBy
     ? FIREWALL.error("blocked", say`blocked by ${blockedBy}`, advice)
     : unclearRules.length > 0
-      ? FIREWALL.unknown("unclear", say`the effect of this rule cannot be predicted: ${unclearRules[0]!}`)
+      ? FIREWALL.unknown(
+          "unclear",
+          say`tsctl cannot tell whether this firewall rule blocks the connection: ${unclearRules[0]!}`,
+        )
       : FIREWALL.ok("open", "no rule stops it");
   return [
     ADDRESS.ok("reached", say`${address}, by ${link}`),

@@ -79,9 +79,16 @@ function tunnelFault(tunnels: Tunnels, peerId: string, state: string): Finding |
     if (hole) return blackHole(tunnels, way, hole.mtu);
   }
   if (state === "recovering")
-    return TUNNEL.warning("recovering", say`${way}: the tunnel has only just begun to answer again`);
+    return TUNNEL.warning(
+      "recovering",
+      say`${way}: the tunnel was down a moment ago, and answers again; if this warning stays, look for an unstable link between the hosts`,
+    );
   if (state !== "reachable")
-    return TUNNEL.unknown("not-probed", say`${way}: no probe has passed the tunnel yet`, run("net check"));
+    return TUNNEL.unknown(
+      "not-probed",
+      say`${way}: it is not known whether the tunnel works, because no probe has passed the tunnel yet`,
+      run("net check"),
+    );
   const ends = [node, snapshot.nodes.get(peerId) ?? []].flat();
   const reports = new Map(
     [...ends].flatMap(({ id }) => (snapshot.reports.has(id) ? [[id, snapshot.reports.get(id)!]] : [])),

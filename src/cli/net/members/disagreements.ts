@@ -84,7 +84,7 @@ export function missingFrom({ id, view }: AnsweredView, gossiping: readonly Node
 /** @param node the node of that name, if there is one */
 function unusualState({ state }: GossipMember, node: NodeView | undefined): string | undefined {
   if (state === "alive") {
-    if (!node) return "{is|are} alive according to the gossip of %, but not in the cluster";
+    if (!node) return "{is|are} alive according to the gossip of %, but not in the managers' list of nodes";
     return node.status === "down"
       ? "{is|are} alive according to the gossip of %, but down for the managers"
       : undefined;

@@ -21,7 +21,11 @@ export function callerStep({ snapshot, task, to, results }: Evidence, address: s
   }
   if (NO_MEMORY.includes(errorCode)) {
     const remedy = 'to look for a full neighbour table or a lack of memory on its node, run "tsctl why"';
-    return CONNECTION.error("no-memory", say`the kernel has no room for a connection of ${name} to ${where}`, remedy);
+    return CONNECTION.error(
+      "no-memory",
+      say`${name} cannot connect to ${where}, because the kernel is out of memory or buffer space`,
+      remedy,
+    );
   }
   const remedy = say`look at the routes and the packet filter in the network namespace of ${name}`;
   if (outcome === Outcome.FORBIDDEN)

@@ -33,5 +33,5 @@ export function firewallDoubt({ snapshot, task, results }: Evidence, address: st
   const { error, unclearRules: [rule] = [] } = results.get(address)?.firewall ?? {};
   const host = hostOf(snapshot, task!.nodeId);
   if (error) return say`the rules of ${host} were not read: ${error}`;
-  return rule && say`on ${host}, the effect of this rule cannot be predicted: ${rule}`;
+  return rule && say`on ${host}, tsctl cannot tell whether this firewall rule blocks the connection: ${rule}`;
 }

@@ -75,7 +75,7 @@ export function publishedPort({ snapshot, to, samples }: Evidence, task: Task): 
   const sample = samples.get(task.id);
   const isServed = sample?.error !== "" || sample.listeners.some(({ port }) => port === targetPort);
   if (targetPort === undefined || !isServed) return undefined;
-  const found = say`${to.port} is the published port, which only the nodes have; between tasks the port is ${targetPort}`;
+  const found = say`${to.port} is the published port, which is open only on the nodes' addresses; between tasks the port is ${targetPort}`;
   return LISTENER.error("published-port", found, say`connect to ${endText(to.host, targetPort)}`);
 }
 

@@ -79,7 +79,13 @@ export function missedName(evidence: Evidence): readonly Finding[] {
   if (holder) return withCompletion(evidence, holder, [known(holder)], notShared(evidence, holder));
   if (DESKTOP_NAME.test(asked)) {
     const remedy = service && run("service update --host-add", `${asked}:host-gateway`, callerName(evidence));
-    return [NAME.error("desktop-only", say`${asked} exists only in Docker Desktop, or as an extra host`, remedy)];
+    return [
+      NAME.error(
+        "desktop-only",
+        say`${asked} is a name that only Docker Desktop defines; elsewhere a service needs it as an extra host`,
+        remedy,
+      ),
+    ];
   }
   const name = to.host.toLowerCase().replace(/\.$/, "");
   if (
@@ -267,5 +273,8 @@ function unanswered(evidence: Evidence): Finding {
   );
   const check = node && serverCheck(snapshot, node, server!);
   if (!check) return failure(cause, { command: removal });
-  return failure(cause, say`check that name server first: ${check}; if it is gone for good: ${removal}`);
+  return failure(
+    cause,
+    say`check that name server first: ${check}; if that server is gone for good, remove it from the service: ${removal}`,
+  );
 }

@@ -76,14 +76,14 @@ function listStep(evidence: Evidence, address: string): Finding | undefined {
   });
   if (refusal) return LIST.error("not-allowed", refusal.found, refusal.remedy);
   if (!record || !task) return undefined;
-  const found = say`${hostOf(snapshot, task.nodeId)} has refused ${endText(address, to.port)}, although ${ALLOW_TO_LABEL} allows it; the node may still have an earlier list`;
+  const found = say`${hostOf(snapshot, task.nodeId)} has refused ${endText(address, to.port)}, although ${ALLOW_TO_LABEL} allows it; the node may not have received the current allow list yet`;
   return LIST.error("earlier-list", found, run("net inspect", callerName(evidence)));
 }
 
 function doubts(evidence: Evidence, address: string): readonly Finding[] {
   const { lostBytes } = evidence.results.get(address)!;
   const [holder] = holdersOf(evidence);
-  const mtu = say`${address} answers small echo requests, but none of ${lostBytes} bytes`;
+  const mtu = say`${address} answers small pings, but not pings of ${lostBytes} bytes`;
   const advice = "if connections open and then hang, lower the MTU of the host's link";
   const foreign = holder && say`${address} does not belong to service ${serviceName(holder.service)}`;
   return [
@@ -98,7 +98,7 @@ function misdirected(evidence: Evidence, address: string): Finding | undefined {
   const caller = callerName(evidence);
   const [visible] = visibleHolders(evidence);
   if (visible && resolved?.outcome === ResolveResponse_Outcome.IN_HOSTS_FILE) {
-    const found = say`the hosts file of ${caller} gives ${address} for ${to.host}, which hides service ${serviceName(visible.service)}`;
+    const found = say`the hosts file of ${caller} gives ${address} for ${to.host}, so that name does not lead to service ${serviceName(visible.service)}`;
     return NAME.error("hidden", found, say`remove that extra host from ${caller}, or change its host name`);
   }
   if (isLoopback(address)) return loopback(evidence, address);
@@ -194,7 +194,7 @@ function wayOut(evidence: Evidence, address: string, result: ConnectResult): Fin
   }
   if (isOnLink && !answersEcho && callerNetworks(evidence).every((one) => nodeLocalDriver(one) === undefined)) {
     const found = say`${address} lies in the subnet of the bridge tswarm0 on ${host}, so packets for it stay on that bridge`;
-    const advice = say`for an outside host, run "tsctl net gateway SUBNET" on ${host} with another subnet`;
+    const advice = say`if the address belongs to an outside host, move the bridge to another subnet; to do so, run "tsctl net gateway SUBNET" on ${host}`;
     return NETWORK.error("in-gateway-subnet", found, advice);
   }
   const isCleared = firewall !== undefined && firewallDoubt(evidence, address) === undefined;
@@ -258,7 +258,7 @@ function nodeStep(evidence: Evidence, address: string, isRefused: boolean): Find
     return CONNECTION.error(
       "own-node",
       silent,
-      say`on ${host}, look at the program's backlog, and at the output chain`,
+      say`on ${host}, check with "ss -ltn" whether the program's listen backlog is full; also check whether the firewall's output chain drops the replies`,
     );
   }
   const found = say`the task's own node ${host} does not answer on port ${to.port}; either its firewall blocks the port, or the program's backlog is full`;

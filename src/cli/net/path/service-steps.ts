@@ -53,7 +53,9 @@ function stepsOver(evidence: Evidence, family: number): readonly Finding[] {
   const brokenIp = virtualIps.find(({ address }) => results.has(address) && !isConnected(results.get(address)));
   if (brokenIp?.network.spec?.ingress) {
     const found = "the address is on the ingress network, which carries only published ports";
-    return [NETWORK.error("on-ingress", found, "attach both services to another network, and use the name")];
+    return [
+      NETWORK.error("on-ingress", found, "attach both services to another network, and connect by the service's name"),
+    ];
   }
   const [unsent] = [...virtualIps, ...backends].flatMap(({ address }) => callerStep(evidence, address) ?? []);
   if (unsent) return [unsent];
@@ -85,7 +87,7 @@ export function withoutBackends(evidence: Evidence, service: Service, network: N
   const task = running.find((one) => readinessOf(one) === "unhealthy") ?? running[0]!;
   const shown = shownTaskName(snapshot, task);
   const start = say`no task of ${name} gets traffic: ${shown} is`;
-  if (readinessOf(task) === "standby") return none("standby", say`${start} a standby, and none is the primary`);
+  if (readinessOf(task) === "standby") return none("standby", say`${start} a standby, and no task is the primary`);
   const illness = illnessOf(task);
   if (readinessOf(task) === "unhealthy")
     return none("unhealthy", say`${start} unhealthy${illness ? `: ${illness}` : ""}`);

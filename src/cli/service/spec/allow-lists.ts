@@ -104,7 +104,7 @@ function refuseOpening(
   if (!opened) return;
   if (after.length === 0) throw refusal("the allow list would be empty", "none", `--label-rm ${label}`);
   const at = opened.publishedPort === 0 ? "" : `:${portKey(opened)}`;
-  const what = `the allow list would be empty for port ${portKey(opened).replace(/^:/, "::")}`;
+  const what = `the allow list would be empty for port ${portKey(opened).replace(/^:/, "::")}, which would open that port to everybody`;
   throw refusal(what, `none${at}`, `${flag}-add 0.0.0.0/0${at},[::/0]${at}`);
 }
 

@@ -82,7 +82,9 @@ export function readHttpLabels(flags: FlagReader, of: FlagsOf): (labels: NamedVa
     const pathEdit = { ...paths, add: spelt(paths.add), remove: spelt(paths.remove) };
     const newPaths = edited(routing?.paths.map(barePath) ?? itemsOf(HTTP_PATH_LABEL), pathEdit, "path");
     if (isAsked(paths) && newPaths.length === 0) {
-      throw new UsageError("--http-path-rm: a route needs a path; add another one, or remove the hosts instead");
+      throw new UsageError(
+        "--http-path-rm: cannot remove the last path of the route; add another path, or remove the route's hosts instead",
+      );
     }
     const changed = withChanges(labels, {
       ...settings,

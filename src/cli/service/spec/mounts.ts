@@ -62,7 +62,7 @@ export function editMounts(
   const images = mounts.filter(isImageMount).map(({ source }) => source);
   const twice = images.find((source, at) => images.indexOf(source) < at);
   if (twice !== undefined)
-    throw new UsageError(`--mount: ${twice} is mounted twice, but an image can only be mounted once`);
+    throw new UsageError(`--mount: image ${twice} is mounted twice, but a service can mount each image only once`);
   return mounts;
 }
 

@@ -57,7 +57,7 @@ function refuseOpening(restricted: readonly AskedPort[], edit: PortsEdit, addres
     if (!old) continue;
     const only = addresses.get(portKey(old))!.map(bracketed).join(", ");
     throw new UsageError(
-      `${flag}: port ${portKey(old)} is published only on ${only}; name an address, or 0.0.0.0 for all of them`,
+      `${flag}: port ${portKey(old)} is published only on ${only}, and publishing it without an address would open it on all addresses; put an address before the port, or 0.0.0.0 to open it on all`,
     );
   }
 }
@@ -91,7 +91,9 @@ function addAddresses(ports: readonly AskedPort[], addresses: Addresses, flag: s
     if (named.length === 0) continue;
     if (named.every(isEveryAddress)) addresses.delete(key);
     else if (named.length < given.length) {
-      throw new UsageError(`${flag}: port ${key} is published both with and without an address`);
+      throw new UsageError(
+        `${flag}: port ${key} is given both with and without an address; remove one of the two forms`,
+      );
     } else addresses.set(key, combineAddresses([...(addresses.get(key) ?? []), ...named])!);
   }
 }

@@ -207,5 +207,5 @@ function editNetworks(
 }
 
 function refuseTaskless(): never {
-  throw new UsageError("the service has no task spec: tsctl cannot update it");
+  throw new UsageError("tsctl cannot update this service, because its stored definition has no task template");
 }

@@ -72,7 +72,10 @@ function judgeAnswer({ certificate, checks = [], isGuarded, isH2c }: Address, an
       : { verb: "has not answered yet" };
   // Some gRPC servers reset a GET, which the proxy turns into this status.
   if (isH2c && hasPassed && status === 502)
-    return { verb: PUBLISHED, detail: "it passes its check, but a GET gets 502" };
+    return {
+      verb: PUBLISHED,
+      detail: "it passes its health check, but a GET request gets status 502, which is normal for some gRPC servers",
+    };
   if (isGuarded && status >= 300 && status < 500) return { verb: "is published behind a login" };
   const isGood = status < 300 || (status < 400 && hasPassed);
   return { verb: isGood ? "answers" : `answers ${status}` };

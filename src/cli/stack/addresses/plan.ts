@@ -64,7 +64,7 @@ function routeAddress(
     const verb = state === "expired" ? "has an expired certificate" : "has no certificate yet";
     const reasons = problem
       ? [problem.text, problem.remedy]
-      : ["it is being ordered", 'to see the state of the order, run "tsctl ingress ls"'];
+      : ["the certificate is being ordered", 'to see the state of the order, run "tsctl ingress ls"'];
     const awaits = !problem && able.length > 0 ? "certificate" : undefined;
     return { ...address, awaits, obstacle: { verb, detail: reasons.filter(Boolean).join("; ") } };
   }
