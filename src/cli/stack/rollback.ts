@@ -127,6 +127,6 @@ function showPlan(invocation: Invocation, plan: RollbackPlan, hasChanges: boolea
   } else {
     printNotes(terminal, plan.notes ?? []);
     if (flags.dryRun === true)
-      terminal.writeError(`nothing to change: the services are those of release ${plan.release.number}\n`);
+      terminal.writeError(`nothing to change: the services already match release ${plan.release.number}\n`);
   }
 }
