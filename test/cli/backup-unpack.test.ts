@@ -58,7 +58,7 @@ for (const [what, script, message] of [
 for (const [what, count, length, message] of [
   ["ends in a file", 1, 2000, /cut short/],
   ["lacks its end", 1, 1536 + 4096, /cut short/],
-  ["lacks an entry", 2, undefined, /1 of the folder's 2 entries/],
+  ["lacks an entry", 2, undefined, /only 1 of its 2 entries/],
 ] as const) {
   test(`an archive that ${what} fails`, async (t) => {
     const { run } = bed(t, `seq 1000 >volume/docs/file; ${TAR} volume/docs/file`);

@@ -377,7 +377,7 @@ test("what a silent node last reported is shown with its age", async (t) => {
   t.is((await tsctl(peer, "node", "ls")).stderr, "host2: silent for at least 3 hours\n");
   t.is(
     (await tsctl(peer, "service", "ls")).stderr,
-    "host2 has been silent for at least 3 hours: the state of web there is unknown\n",
+    "host2 has been silent for at least 3 hours; the state of web on that node is unknown\n",
   );
   const silentSince = new Date(sinceMs).toISOString();
   const none = { silentSince: undefined };

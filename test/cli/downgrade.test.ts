@@ -88,7 +88,7 @@ async function start(t: ExecutionContext) {
 
 const ON_HOST1 = { constraint: ["node.hostname==host1"] };
 const BEHIND_VPN = { containerLabel: [`${NETWORK_OF_LABEL}=vpn`] };
-const SIDECAR = "service app: tswarm 0.3.0 would ignore the network of another service: remove this setting";
+const SIDECAR = "service app: tswarm 0.3.0 would ignore the network of another service; remove this setting";
 
 test("a sidecar and a standby forbid the release before theirs, on the hosts that matter", async (t) => {
   const { create, check } = await start(t);
@@ -96,7 +96,7 @@ test("a sidecar and a standby forbid the release before theirs, on the hosts tha
   t.deepEqual(await check("0.1.0"), []);
   await create("app", BEHIND_VPN);
   await create("db", { constraint: ["node.hostname==host2"], containerLabel: [`${PRIMARY_CHECK_LABEL}=true`] });
-  const standby = `service db: tswarm 0.3.0 would ignore the label ${PRIMARY_CHECK_LABEL}: remove this setting`;
+  const standby = `service db: tswarm 0.3.0 would ignore the label ${PRIMARY_CHECK_LABEL}; remove this setting`;
   t.deepEqual(await check("0.3.0+20231114221320.bbbbbbbbbbbb"), [standby, SIDECAR]);
   t.deepEqual(await check("0.3.0", ["host1"]), [standby, SIDECAR]);
   t.deepEqual(await check("0.3.0", ["host2"]), [`${standby}, or move the service's tasks to other nodes`]);
@@ -112,8 +112,8 @@ test("a task counts until it has ended, also when its service has lost the setti
   const flags = { containerLabelRm: [PRIMARY_CHECK_LABEL], updateOrder: "start-first" };
   await cluster.updateService(id, (spec) => readServiceUpdate(flags, [], {}).apply(spec));
   t.deepEqual(await check("0.1.0"), [
-    `service db: tswarm 0.1.0 would ignore the label ${PRIMARY_CHECK_LABEL}: wait until its update has replaced the tasks`,
-    "service web: tswarm 0.1.0 would ignore host-gateway in its extra hosts: replace it by an address",
+    `service db: tswarm 0.1.0 would ignore the label ${PRIMARY_CHECK_LABEL}; wait until its update has replaced the tasks`,
+    "service web: tswarm 0.1.0 would ignore host-gateway in its extra hosts; replace it by an address",
   ]);
   await agent!.report(cluster.running(id)[0]!.id, TaskState.FAILED);
   await cluster.until("the task has ended", () => cluster.running(id).length === 0);
@@ -126,7 +126,7 @@ test("the leader checks its own records, and under an older one tsctl checks the
   await create("app", BEHIND_VPN);
   const target = NotificationTarget.fromPartial({ name: "ops", errorsOnly: true });
   await cluster.manager.store.update((tx) => TARGETS.put(tx, target));
-  const notified = 'cluster: tswarm 0.2.0 would ignore notification target ops: run "tsctl notify rm ops"';
+  const notified = 'cluster: tswarm 0.2.0 would ignore notification target ops; run "tsctl notify rm ops"';
   t.true((await check("0.2.0")).includes(notified));
 
   const unknown = { ...DowngradesService.check, path: "/tswarm.v1.Downgrades/Unknown" };

@@ -82,7 +82,7 @@ test("docker login credentials go to the registry, and to nodes only with --with
   });
   const stranger = await run(t, {}, ...create, "--name", "c", "--with-registry-auth");
   t.is(stranger.status, 0);
-  t.regex(stranger.stderr, /^tsctl: warning: no credentials found for 127\.0\.0\.1:\d+: run "docker login /);
+  t.regex(stranger.stderr, /^tsctl: warning: no credentials found for 127\.0\.0\.1:\d+; run "docker login /);
   t.regex(stranger.stderr, /\(127\.0\.0\.1:\d+: authentication required\)\n$/);
 });
 
@@ -95,7 +95,7 @@ test("an image's VOLUME that no mount covers is warned of when the image is new,
   const warnings = async (line: string) => {
     const { status, stderr } = await run(t, {}, ...line.split(" "));
     t.is(status, 0, stderr);
-    return [...stderr.matchAll(/declares VOLUME (.*?): /g)].map(([, text]) => text);
+    return [...stderr.matchAll(/declares VOLUME (.*)/g)].map(([, text]) => text);
   };
   t.deepEqual(await warnings(`create -d --name db --mount source=db,target=/var/lib/db --image ${image}:1`), [
     "/var/lib/db/data, which the mount at /var/lib/db does not cover",

@@ -39,7 +39,10 @@ test("a misspelled label is warned of once, and is a problem until it is correct
   t.like(created, { status: 0, stderr: `tsctl: warning: ${MISSPELLED}\n` });
   t.like(await tsctl("service update -d --env-add A=1 db"), { status: 0, stderr: "" });
   t.deepEqual(await causes(tsctl), [MISSPELLED]);
-  t.regex((await tsctl("why db")).stdout, /one of its labels is ignored\n +Cause: .*tswarm.pre-start\?\n/);
+  t.regex(
+    (await tsctl("why db")).stdout,
+    /one of its labels is ignored\n +Cause: .*\n +Did you mean tswarm.pre-start\?\n/,
+  );
   t.like(await tsctl("service update -d --label-rm tswarm.pre_start db"), { status: 0, stderr: "" });
   t.deepEqual(await causes(tsctl), []);
   t.is((await tsctl("service rollback -d db")).status, 0);

@@ -1,10 +1,12 @@
 /** Tests the commands for secrets and configs. */
+
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import anyTest, { type ExecutionContext, type TestFn } from "ava";
 import { Config, Secret } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { processOf } from "../../src/cli/service/spec/runtime.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { documentedKeys } from "./documentation.js";
 import { id, processService } from "./fixtures.js";
 import { output } from "./output.js";
@@ -32,7 +34,7 @@ async function refused(t: ExecutionContext<{ peer: Peer }>, status: number, mess
   const outcome = await tsctl(t.context.peer, ...args);
   t.is(outcome.status, status, args.join(" "));
   t.regex(outcome.stderr, message);
-  t.is(outcome.stderr.trim().split("\n").length, 1);
+  t.is(oneLine(outcome.stderr).trim().split("\n").length, 1);
 }
 
 test("a secret comes from a file or from standard input, as it is", async (t) => {

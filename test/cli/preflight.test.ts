@@ -23,5 +23,5 @@ test("doctor --before-install reports a port in use, and how to find its owner",
   t.teardown(() => void server.close());
   const taken = await look();
   t.like(taken, { exitCode: 1, port: { state: "fail" } });
-  t.regex(taken.port.remedy, /^ss -ltnp/);
+  t.regex(taken.port.remedy, /run "ss -ltnp/);
 });

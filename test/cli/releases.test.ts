@@ -44,7 +44,7 @@ test("a rollback shows its plan, needs consent, returns all services, and is a r
   });
   const unasked = await tsctl("stack rollback shop");
   t.like(unasked, { status: 2, stdout });
-  t.regex(unasked.stderr, /nothing was changed: add --yes/);
+  t.regex(unasked.stderr, /nothing was changed, .* add --yes/);
   t.deepEqual(images(), ["web:2", "worker:2"]);
 
   await succeed("stack rollback -d --yes -m broken shop");

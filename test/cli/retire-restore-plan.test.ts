@@ -304,7 +304,10 @@ test("without --restore, a file that is not pinned is named, and a tie keeps a n
   const drained = Node.fromPartial({ ...DEAD, spec: { availability: Availability.DRAIN } });
   for (const retired of [node("h2"), drained]) {
     for (const story of [{ services: "app plain rw:/srv/a.json" }, { services: "b plain", inPlace: "/srv/a.json" }])
-      t.regex(retirementText(retirement(story, retired)).join("\n"), /^- \/srv\/a\.json is not pinned/m);
+      t.regex(
+        retirementText(retirement(story, retired)).join("\n"),
+        /^- \/srv\/a\.json is not moved, because it is not a pinned volume/m,
+      );
   }
   const tied = retirement({ services: "app tied rw:/srv/a.json" }, drained);
   t.regex(retirementRefusal(tied) ?? "", /run "tsctl node retire --restore h2"$/);

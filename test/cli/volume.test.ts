@@ -1,9 +1,11 @@
 /** Tests the commands for volumes. */
+
 import { status } from "@grpc/grpc-js";
 import type { ExecutionContext } from "ava";
 import { Node } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { NodeVolume } from "../../src/api/generated/tswarm/v1/volumes.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { HOST1, HOST2, id } from "./fixtures.js";
 import { output } from "./output.js";
 import { Refusal } from "./peer.js";
@@ -20,7 +22,7 @@ async function refused(t: ExecutionContext<Context>, exit: number, message: RegE
   const outcome = await tsctl(t.context.peer, "volume", ...args);
   t.is(outcome.status, exit, args.join(" "));
   t.regex(outcome.stderr, message);
-  t.is(outcome.stderr.trim().split("\n").length, 1);
+  t.is(oneLine(outcome.stderr).trim().split("\n").length, 1);
 }
 
 test("ls shows the volumes of all nodes, with docker's filters", async (t) => {

@@ -119,7 +119,7 @@ function checkHistory(t: ExecutionContext, cluster: Cluster): void {
   t.regex(problems(), new RegExp(`its calls to ${PRIVATE}:25 keep being refused`));
   t.notRegex(problems(), new RegExp(STRANGER));
   const ofCluster = cluster.outcome(["why"]).stdout;
-  t.regex(ofCluster, /web: its calls to .* keep being refused/);
+  t.regex(ofCluster.replace(/\s+/g, " "), /web: its calls to .* keep being refused/);
   t.notRegex(ofCluster, new RegExp(STRANGER));
   const metrics = cluster.run("host1", ["curl", "--silent", "--max-time", "10", `${METRICS}/metrics`]);
   for (const list of ["allow-from", "allow-to"]) {
@@ -136,7 +136,7 @@ async function checkNames(t: ExecutionContext, cluster: Cluster): Promise<void> 
   const causes = {
     "typo.example.net:80": /web asked for typo.example.net, which tswarm.allow-to does not list/,
     [`${listed}:25`]: /but only at port 80, not for port 25/,
-    [`${STRANGER}:80`]: /no DNS look-up of a listed name has returned that address/,
+    [`${STRANGER}:80`]: /No DNS look-up of a listed name has returned that address/,
     [`${cluster.host("host1").address}:5432`]: /--allow-to-add host-gateway:5432 web/,
   };
   const checks = Object.entries(causes).map(async ([to, cause]) => {

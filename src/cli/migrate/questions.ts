@@ -12,7 +12,7 @@ export async function confirm({ flags, terminal }: Invocation): Promise<void> {
   if (flags.yes === true) return;
   if (!terminal.input.isTerminal)
     throw new UsageError(
-      "nothing was changed, because there is no terminal to confirm the move; add --yes to go on without a terminal",
+      "nothing was changed, because there is no terminal to ask for confirmation; to go on without asking, add --yes",
     );
   terminal.writeError("Go on? [y/N] ");
   const { value: answer } = await terminal.input.bytes()[Symbol.asyncIterator]().next();

@@ -12,5 +12,5 @@ test("the files of a load need a tenth of the dump's size, and folders and links
   writeFileSync(Buffer.from(join(folder, "below/\xff"), "latin1"), Buffer.alloc(40));
   symlinkSync("below", join(folder, "link"));
   t.is(await sizeProblem(folder, 1000, false), undefined);
-  t.regex((await sizeProblem(folder, 1001, false))!, /left only 100 bytes.*load-offline=true.*--accept-size$/);
+  t.regex((await sizeProblem(folder, 1001, false))!, /has only 100 bytes.*load-offline=true.*--accept-size$/);
 });
