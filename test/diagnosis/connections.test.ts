@@ -299,7 +299,7 @@ const INCIDENTS: readonly Case[] = [
   [
     "a call that a list refuses every 20 s",
     { ...LISTED, refused: [EVERY_20_S] },
-    /^connection-refused: its calls to 192.168.7.5:25 keep being refused: .* 6 connections .* 12 seconds ago.* --allow-to-add 192.168.7.5:25 web: tsctl net inspect web$/,
+    /^connection-refused: its calls to 192.168.7.5:25 keep being refused: .* 6 connections .* 12 seconds ago.* --allow-to-add 192.168.7.5:25 web": tsctl net inspect web$/,
   ],
   [
     "a refused call that the node also sees while it listens",

@@ -162,7 +162,7 @@ function faultOf(service: Service, calls: readonly RefusedCall[]): RefusedCalls 
   return {
     kind: "connection-refused",
     summary: `its calls to ${end}${others} keep being refused`,
-    cause: `${refusal.found}; the list has refused ${what} in the last hour, most recently ${lastAge} ago; this refusal may be intended; ${refusal.remedy}`,
+    cause: `${refusal.found}; the list has refused ${what} in the last hour, most recently ${lastAge} ago; this refusal may be intended; ${remedyClauses(refusal)}`,
     command: tsctl("net inspect", serviceName(service)),
     covers: (call) => call.protocol === protocol && call.port === port && byPeer.has(call.address),
   };
@@ -183,4 +183,10 @@ function firstAgeOf(calls: readonly Refused[]): number {
 
 function lastAgeOf(calls: readonly Refused[]): number {
   return Math.min(...calls.map(({ lastAgeMs }) => lastAgeMs));
+}
+
+/** The command comes last, where it is shown apart. */
+function remedyClauses({ remedy, command, note }: Pick<ListRefusal, "remedy" | "command" | "note">): string {
+  if (command === undefined) return remedy;
+  return `${note ? `to allow it for good, ${note.replace(/^also /, "")}; ` : ""}to allow it${note ? " now" : ""}, run "${command}"`;
 }
