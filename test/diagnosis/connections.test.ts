@@ -548,7 +548,9 @@ for (const [title, refused, entry] of OF_STEPS) {
       const { summary, cause } = problems[0]!;
       t.regex(summary, /^in a pre-start step, /);
       t.true(
-        cause.endsWith(`--allow-to-add ${entry} app_web (also add ${entry} to tswarm.allow-to in the Compose file)`),
+        cause.endsWith(
+          `add ${entry} to tswarm.allow-to in the Compose file; to allow it now, run "tsctl service update --allow-to-add ${entry} app_web"`,
+        ),
         cause,
       );
     }
