@@ -120,7 +120,7 @@ export class IptablesFilter implements PacketFilter {
       const printed = found[index];
       if (printed?.key !== key) {
         throw new PacketFilterError(
-          `${this.name}: rule ${key} is missing after it was written: ${printed?.text ?? "nothing"}`,
+          `${this.name}: rule ${key} is missing after it was written; reading the rule back returned ${printed?.text ?? "nothing"}; check whether another program changes this node's firewall rules`,
         );
       }
       if (printed.text === text) this.#printedAs.delete(text);

@@ -50,7 +50,11 @@ type Family = keyof typeof FAMILY_NAMES;
 export function validateRules(rules: PacketRules): void {
   const keys = new Set<string>();
   for (const rule of rules) {
-    if (!KEY.test(rule.key)) throw new PacketRuleError(rule.key, "a key must be 1 to 96 characters of [a-z0-9_.:/-]");
+    if (!KEY.test(rule.key))
+      throw new PacketRuleError(
+        rule.key,
+        "a key must be 1 to 96 characters of [a-z0-9_.:/-]; tswarm generated an invalid rule, so report this as a bug",
+      );
     if (keys.has(rule.key)) throw new PacketRuleError(rule.key, "duplicate key");
     keys.add(rule.key);
     for (const reason of faultsOf(rule)) throw new PacketRuleError(rule.key, reason);

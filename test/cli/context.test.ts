@@ -127,7 +127,7 @@ test("an invalid contexts file is reported and left unchanged, and an invalid ce
     ]) {
       t.deepEqual(await tsctl(args), {
         status: 2,
-        text: `tsctl: ${file} is not a valid contexts file\n  Fix or remove the file.\n`,
+        text: `tsctl: ${file} is not a valid contexts file\n  Fix or remove the file.\n  If you remove the file, its contexts and certificates are lost.\n`,
       });
     }
     t.is(readFileSync(file, "utf8"), text);

@@ -141,10 +141,10 @@ test("a locked log shows only its structure, and its entries with the unlock key
   t.regex(wrong.stderr, /^tsctl: [^\n]+\n$/);
 });
 
-test("a folder without a log is one clear line", async (t) => {
+test("a folder without a log is one clear message", async (t) => {
   const folder = temporaryDirectory(t);
   const { status, stderr } = await wal(folder);
   t.is(status, 1);
-  t.regex(stderr, /tsctl: \S+ contains no Raft log \(use --state-dir to choose another directory\)\n$/);
+  t.regex(stderr, /tsctl: \S+ contains no Raft log\b.*another directory, use --state-dir\.?\n$/s);
   t.deepEqual(readdirSync(folder), [], "nothing is made");
 });

@@ -80,7 +80,7 @@ async function connect(namespace: number, task: Task, port: number): Promise<Soc
       socket?.destroy();
       if (signal.aborted)
         throw failedPrecondition(
-          `port ${port} of ${taskLabel(task)} did not accept the connection within ${CONNECT_TIMEOUT_MS / 1000} s`,
+          `port ${port} of ${taskLabel(task)} did not accept the connection within ${CONNECT_TIMEOUT_MS / 1000} s; check that the task listens on that port, and is not overloaded`,
         );
       // A kernel without IPv6 has no such sockets.
       if (!socket && !address.includes(":")) throw error;

@@ -37,14 +37,14 @@ export function taskAccess(
       const task = taskOf(taskId);
       if (!task.execDetached)
         throw failedPrecondition(
-          "this task cannot run a command in the background, because the task is not a container of a service; leave out --detach",
+          "this task cannot run a command in the background, because only the containers of services support that; leave out --detach",
         );
       await withStatusErrors(task.execDetached({ command, env, dir, user, stdin: false }));
       return {};
     }),
     unaryHandler(TASK_ACCESS.signal, async ({ taskId, signal }) => {
       if (!/^[\w+-]{1,16}$/.test(signal))
-        throw invalidArgument("the signal must be a name such as SIGHUP, or a number");
+        throw invalidArgument("no signal was sent; the signal must be a name such as SIGHUP, or a number");
       const task = taskOf(taskId);
       if (!task.signal) throw failedPrecondition("this task takes no signals");
       await withStatusErrors(task.signal(signal));

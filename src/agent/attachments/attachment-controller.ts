@@ -125,7 +125,10 @@ export class AttachmentController implements TaskController {
   }
 
   async terminate(): Promise<void> {
-    throw new TaskError("this is a standalone container; stop the container with docker", true);
+    throw new TaskError(
+      "tswarm does not stop a standalone container, which belongs to no service; use docker stop on the container's node",
+      true,
+    );
   }
 
   async remove(): Promise<void> {

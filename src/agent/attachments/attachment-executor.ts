@@ -71,7 +71,7 @@ export class AttachmentExecutor implements Executor {
     const { records, onHeld, isAwaited = (id) => records.isAwaited(id) } = this.#options;
     if (!isAwaited(containerId)) {
       throw new TaskError(
-        `container ${containerId.slice(0, 12)} was not attached to its networks, because the container's start has already ended or was cancelled; if the container is not running, start it again`,
+        `container ${containerId.slice(0, 12)} was not attached to its networks, because the container is no longer waiting for them (its start has ended or was cancelled); if the container is not running, start it again`,
         true,
       );
     }

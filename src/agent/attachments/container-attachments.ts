@@ -122,7 +122,10 @@ export class ContainerAttachments {
       } catch (error) {
         records.save(before ?? { ...container, networks: [] });
         await this.#attach(id).catch(({ message }: Error) => {
-          log(`failed to restore the networks of container ${id.slice(0, 12)}: ${message}`, "warning");
+          log(
+            `a change to the networks of container ${id.slice(0, 12)} failed, and its previous networks could not be restored: ${message}; if the container has lost its connections, restart the container`,
+            "warning",
+          );
         });
         throw error;
       }
@@ -188,7 +191,10 @@ export class ContainerAttachments {
       if (isLeftAlone || this.#stopped.signal.aborted) return;
       await this.#attach(id).catch((error: Error) => {
         if (followed) followed.retryAtMs = clock.steady() + RETRY_DELAY_MS;
-        log(`container ${id.slice(0, 12)} is not attached to its networks: ${error.message}`, "warning");
+        log(
+          `container ${id.slice(0, 12)} is not attached to its networks: ${error.message}${followed ? "; tswarmd will try again" : ""}`,
+          "warning",
+        );
       });
     };
     void this.#changes.run(id, work);
@@ -229,7 +235,7 @@ export class ContainerAttachments {
       if (isStatus(error, 404)) this.removed(id);
       else if (!signal.aborted)
         log(
-          `cannot follow the state of container ${id.slice(0, 12)}, so tswarmd may not notice when the container stops: ${error.message}`,
+          `cannot watch container ${id.slice(0, 12)} in the Docker Engine: ${error.message}; tswarmd may not notice when the container stops`,
           "warning",
         );
     });
@@ -282,7 +288,10 @@ export class ContainerAttachments {
     this.#changes
       .run(id, answer)
       .catch((error: Error) =>
-        log(`failed to answer the network request of container ${id.slice(0, 12)}: ${error.message}`, "warning"),
+        log(
+          `failed to tell the starting container ${id.slice(0, 12)} whether its networks are ready: ${error.message}; if the container does not start, start it again`,
+          "warning",
+        ),
       )
       .finally(() => this.#starting.delete(id));
   }
@@ -293,7 +302,7 @@ export class ContainerAttachments {
     const path = mountOfNamespace(namespace);
     if (path === undefined)
       throw new AttachmentRequestError(
-        "cannot attach this container to its networks, because the mount of the container's network namespace is not visible to tswarmd",
+        "cannot attach this container to its networks, because tswarmd cannot see the container's network namespace; check that mounts made by the Docker Engine are visible in the mount namespace of tswarmd",
       );
     if (taskId !== "") return network.moveSandbox(taskId, path);
     if (!records.get(id)) throw new AttachmentRequestError("this container's network settings are missing");

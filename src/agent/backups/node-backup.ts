@@ -185,7 +185,10 @@ export class NodeBackup {
     const explain = (error: unknown): never => {
       if (!isProblem(error, "missing")) throw error;
       const command = `tsctl backup create --new-repository ${this.#name || "--cluster"}`;
-      throw new ResticError(`${error.message}; if its backups are gone for good, run "${command}"`, "missing");
+      throw new ResticError(
+        `${error.message}; if the repository's backups are gone for good, start an empty repository; to do so, run "${command}"`,
+        "missing",
+      );
     };
     const found = await (creates ? restic.openOrCreate(signal) : restic.snapshots(signal).catch(explain));
     const faulty = found.filter(({ id, kind }) => kind !== "prepare" && faultyIds.includes(id));
@@ -348,7 +351,9 @@ export class NodeBackup {
       this.#warn(text);
     } else if (left.length > 0 && backups.length > 0) {
       const remedy = 'to remove the damaged backups now, run "tsctl backup verify --remove-damaged"';
-      this.#warn(`no space is freed in ${restic.name} until its damaged backups expire; ${remedy}`);
+      this.#warn(
+        `no space is freed in ${restic.name}, because some of its backups are damaged; the space is freed when the damaged backups expire; ${remedy}`,
+      );
     }
   }
 

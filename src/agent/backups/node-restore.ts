@@ -104,7 +104,7 @@ export class NodeRestore {
         // It may be the very directory that was restored, on storage that the nodes share.
         if (directoryOf(this.#name))
           throw new VolumeError(
-            "this node's old copy of the volume was left in place, because the volume is a host directory that the nodes may share",
+            "this node's old copy of the volume was left in place, because the volume is a host directory; if the nodes share that directory, it holds the restored data",
             "refused",
           );
         await this.#swap.checkUsers("nothing may run");
@@ -195,7 +195,7 @@ export class NodeRestore {
     this.#over.signal.throwIfAborted();
     if (this.#state !== state)
       throw new VolumeError(
-        "tswarmd on the node, or the cluster, was restarted during the restore; run the restore again",
+        "the restore cannot continue, because the node's tswarmd or the whole cluster was restarted during the restore; run the restore again",
         "refused",
       );
   }

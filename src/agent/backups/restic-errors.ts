@@ -96,11 +96,13 @@ export function resticFailure(
   const find = (pattern: RegExp) => lines.find((line) => pattern.test(line));
   const cause = (line: string) => causeOf(repository, line);
   if (lines.includes(NO_TARGET)) {
-    const remedy = "mount or create the folder, at the same path on all nodes";
+    const remedy = "mount or create the backup target's folder, at the same path on all nodes";
     return new ResticError(`cannot reach ${name}: the target's folder is missing or empty; ${remedy}`, "unreachable");
   }
   if (lines.includes(NO_CONFIG)) {
-    return new ResticError(`${name} has lost its file "config"; put that file back, or move the repository away`);
+    return new ResticError(
+      `${name} has lost its file "config"; put that file back from a copy, because restic cannot read the backups without it; otherwise move the repository's folder away, so that a new repository can be created`,
+    );
   }
   const text = lines.join("\n");
   if (find(/repository already contains (keys|snapshots)/)) {

@@ -53,7 +53,8 @@ async function checkReadable(run: KeyedRun, name: string): Promise<void> {
     await run(["stats", "--mode=raw-data", "--no-lock"]);
   } catch (error) {
     if (!isProblem(error, "damaged")) throw error;
-    const remedy = 'put back the original file "config", or move the repository away';
+    const remedy =
+      'put back the original file "config"; otherwise move the folder of the repository away, so that a new repository can be created';
     throw new ResticError(
       `${name} has older data that cannot be read, because the repository's file "config" was lost and created again; ${remedy}`,
     );

@@ -181,7 +181,9 @@ export class Restic {
     const { data, entries, facts, parent, onProgress, verify } = request;
     const tags = tagsOf(facts);
     if (tags.some(({ length }) => length > MAX_TAG_LENGTH)) {
-      throw new ResticError(`the labels of volume ${this.#volume} are too large to keep with a backup`);
+      throw new ResticError(
+        `cannot back up volume ${this.#volume}, because its labels are too large to store with the backup; use fewer or shorter labels on the volume`,
+      );
     }
     const time = new Date(facts.timeMs).toISOString().replace("T", " ").replace("Z", "");
     const args = [

@@ -79,7 +79,10 @@ export class RestoreSteps {
   async #undo({ volume, moveId }: TransferId): Promise<void> {
     const { nodeId, log } = this.#node;
     const { signal } = this.#stopping;
-    log(`the restore of volume ${volume} was interrupted; putting the previous data back`, "warning");
+    log(
+      `the restore of volume ${volume} was interrupted; tswarmd is putting back the data that the volume had before the restore`,
+      "warning",
+    );
     const request = { nodeId, restoreId: moveId, volume, step: { $case: "discard", value: {} } } as const;
     let reported = "";
     while (!signal.aborted) {
@@ -89,7 +92,7 @@ export class RestoreSteps {
         const { message } = error as Error;
         if (message !== reported)
           log(
-            `no task can use volume ${volume} until its interrupted restore is undone, which has failed and will be retried: ${message}`,
+            `failed to undo the interrupted restore of volume ${volume}: ${message}; tswarmd will try again; no task can use the volume until the restore is undone`,
             "warning",
           );
         reported = message;

@@ -128,7 +128,7 @@ export class EngineClient {
     const newest = typeof offered === "string" ? offered : OLDEST_VERSION;
     if (isOlder(newest, OLDEST_VERSION)) {
       throw new EngineError(
-        `the Docker Engine is too old; its API version is ${newest}, but ${OLDEST_VERSION} (Docker 20.10) is required`,
+        `the Docker Engine is too old; its API version is ${newest}, but ${OLDEST_VERSION} (Docker 20.10) is required; upgrade the Docker Engine on this node`,
         400,
       );
     }
@@ -218,7 +218,10 @@ function parse<Answer>(text: string, path: string): Answer {
   try {
     return JSON.parse(text) as Answer;
   } catch (error) {
-    throw new EngineError(`the engine's response to ${path} is not valid JSON: ${(error as Error).message}`, NO_ANSWER);
+    throw new EngineError(
+      `the Docker Engine's response to the API request ${path} is not valid JSON: ${(error as Error).message}`,
+      NO_ANSWER,
+    );
   }
 }
 

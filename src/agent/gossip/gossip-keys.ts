@@ -29,7 +29,10 @@ export class GossipKeys {
       this.#ring = ringOf((JSON.parse(this.#saved) as string[]).map((key) => Buffer.from(key, "base64")));
     } catch {
       // The parser's message would quote the keys.
-      log(`cannot read the gossip keys in ${this.#file}: waiting for a manager to send them`, "warning");
+      log(
+        `cannot read the gossip keys in ${this.#file}; this node exchanges no task states directly with other nodes until a manager sends the keys again, which is automatic`,
+        "warning",
+      );
     }
   }
 

@@ -142,7 +142,10 @@ export class GossipNode implements TableGroup {
 
   #fits({ length }: Uint8Array, maxBytes: number): boolean {
     if (length > maxBytes)
-      this.#options.log(`a gossip message of ${length} bytes is not sent: the limit is ${maxBytes}`, "warning");
+      this.#options.log(
+        `a gossip message of ${length} bytes was not sent, because the limit is ${maxBytes} bytes; other nodes still get task states from the managers`,
+        "warning",
+      );
     return length <= maxBytes;
   }
 
@@ -159,7 +162,10 @@ export class GossipNode implements TableGroup {
     if (failure || this.#isStopped) await sockets.close();
     if (this.#isStopped) return;
     if (!failure) {
-      if (attempt > 0) log(`port ${port} is free now, so this node exchanges task states with other nodes (gossip)`);
+      if (attempt > 0)
+        log(
+          `port ${port} is free now, so this node has started to exchange task states directly with other nodes (gossip)`,
+        );
       this.#sockets = sockets;
       this.#join();
       return;

@@ -54,7 +54,7 @@ export class PauseWatch {
       if (durationMs === 0) return;
       this.#last = { durationMs, endMs: performance.now(), count: (this.pause?.count ?? 0) + 1 };
       this.#log(
-        `this host was paused for at least ${Math.floor(durationMs / 1000)} seconds, for example by a suspend or a VM snapshot`,
+        `this host was paused for at least ${Math.floor(durationMs / 1000)} seconds, for example by a suspend or a VM snapshot; other nodes may have seen this node as down during the pause`,
         "warning",
       );
     }, INTERVAL_MS);

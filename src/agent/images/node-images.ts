@@ -166,7 +166,9 @@ export class NodeImages {
     if (!mayPull) return store.ensure({ ...request, isPresent: before !== undefined }, signal, progress);
     // A pull may only give another name to an image that is there, and that image does not become ours.
     const known = await (isOurs ? Promise.resolve([]) : engine.list()).catch((error: Error) => {
-      this.#warn(`cannot record the pull of ${request.image}, so the image will not be cleaned up: ${error.message}`);
+      this.#warn(
+        `cannot record that tswarm pulls ${request.image}: ${error.message}; the pull continues, but tswarm will not remove the image when it becomes unused`,
+      );
     });
     if (!known) return store.ensure(request, signal, progress);
     try {

@@ -72,7 +72,10 @@ export class PulledImages {
     } catch (error) {
       const { code, message } = error as NodeJS.ErrnoException;
       if (code !== "ENOENT") {
-        this.#log(`cannot read ${this.#path}: ${message}; the images pulled so far will not be cleaned up`, "warning");
+        this.#log(
+          `cannot read ${this.#path}: ${message}; this file lists the images that tswarm has pulled, so the images pulled so far will not be cleaned up automatically`,
+          "warning",
+        );
       }
       return new Map();
     }

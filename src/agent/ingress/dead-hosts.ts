@@ -44,7 +44,7 @@ export class DeadHosts {
         );
     } catch (error) {
       log(
-        `the HTTPS proxy cannot end its connections to a node that does not answer: ${(error as Error).message}; the requests on these connections will time out`,
+        `the HTTPS proxy failed to close its connections to tasks on an unreachable node: ${(error as Error).message}; the requests on these connections will time out`,
         "warning",
       );
     }

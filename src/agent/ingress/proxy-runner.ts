@@ -286,7 +286,7 @@ export class ProxyRunner {
     } catch (error) {
       this.#closing.signal.throwIfAborted();
       this.#options.log(
-        `cannot reload after a package update, so the HTTPS proxy keeps its old HAProxy and libraries: ${(error as Error).message}`,
+        `cannot reload HAProxy after a package update, so the HTTPS proxy keeps its old HAProxy and libraries: ${(error as Error).message}`,
         "warning",
       );
     }

@@ -178,7 +178,7 @@ export class AgentNetwork implements TaskNetwork {
     const local = known && hasLists(known.task) ? withLists(read, known.task) : read;
     if (local.allowTo && (local.lan || networkOfNode(task))) {
       throw new TaskError(
-        `${local.name}: ${ALLOW_TO_LABEL} cannot be enforced on a network that is local to the node, such as host, bridge or macvlan`,
+        `${local.name}: ${ALLOW_TO_LABEL} cannot be enforced on a network that is local to the node, such as host, bridge or macvlan; remove the label, or use only overlay networks`,
         true,
       );
     }

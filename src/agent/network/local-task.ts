@@ -149,7 +149,10 @@ export function readTask(
     const six = facts.subnet6 && attachment.addresses.find(isIpv6);
     if (!four) throw new TaskError(`task ${task.id} has no address on network ${facts.name} yet`, false);
     if (facts.subnet6 && !six) {
-      throw new TaskError(`task ${task.id} has no IPv6 address on network ${facts.name} yet`, false);
+      throw new TaskError(
+        `task ${task.id} has no IPv6 address on network ${facts.name} yet; the task cannot start until the managers assign one`,
+        false,
+      );
     }
     networks.push(facts);
     const addressPrefix = withPrefixLength(four, facts.subnet);

@@ -76,7 +76,7 @@ export class NetworkCheckpoint {
       if (this.#directory.snapshot) this.#file.writeRows(this.#directory.snapshot());
     } catch (error) {
       this.#log(
-        `cannot save this node's copy of the cluster's service and task addresses, which tswarmd uses after a restart: ${(error as Error).message}`,
+        `cannot save this node's copy of the cluster's service and task addresses: ${(error as Error).message}; running tasks are not affected; after a restart, tswarmd may use outdated addresses until it connects to a manager`,
         "warning",
       );
     }

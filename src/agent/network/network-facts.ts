@@ -43,7 +43,7 @@ export function readNetwork(network: Network): NetworkFacts {
   const vni = Number(network.driverState?.options[VNI_OPTION]?.split(",")[0] ?? Number.NaN);
   if (!config?.subnet || !config.gateway || !Number.isInteger(vni)) {
     throw new TaskError(
-      `network ${name} is not ready, because the managers have not yet assigned its subnet or VXLAN ID`,
+      `network ${name} is not ready, because the managers have not yet assigned its subnet or VXLAN ID; tasks on this network cannot start until then`,
       false,
     );
   }

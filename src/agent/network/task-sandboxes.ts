@@ -138,7 +138,7 @@ function checkNodeSupports(local: LocalTask, networks: readonly NetworkFacts[], 
   }
   if (hasLists(local) && facts.packetFilter !== "nftables") {
     throw new TaskError(
-      `the task cannot run on this node, because allow lists need nf_tables, and this node's packet filter is ${facts.packetFilter}`,
+      `the task cannot run on this node, because allow lists (tswarm.allow-from, tswarm.allow-to) need nf_tables; this node's packet filter is ${facts.packetFilter}; run the service on a node with nf_tables`,
       true,
     );
   }
@@ -149,7 +149,11 @@ function checkNodeSupports(local: LocalTask, networks: readonly NetworkFacts[], 
     const blocker =
       local.attachments.some(({ networkId, addressPrefix6 }) => networkId === network.id && addressPrefix6) &&
       ipv6Blocker(network, facts);
-    if (blocker) throw new TaskError(`this node does not support IPv6 on network ${network.name}: ${blocker}`, true);
+    if (blocker)
+      throw new TaskError(
+        `this node does not support IPv6 on network ${network.name}: ${blocker}; run the service on another node, or use a network without IPv6`,
+        true,
+      );
     const problem = encryptionBlocker(network, facts);
     if (problem) throw new TaskError(`this node cannot encrypt network ${network.name} with ${problem}`, true);
   }

@@ -21,7 +21,7 @@ export function fileCalls(volumes: NodeVolumes, stateDir: string): CallHandler[]
     const paths = [subpath, ...files.map(({ path }) => path)];
     if (!volume || files.length > MAX_PROJECT_FILES || !paths.every(isInnerPath)) {
       throw invalidArgument(
-        `the node refused the request for the project's files; a request must name a volume, and at most ${MAX_PROJECT_FILES} relative paths inside that volume`,
+        `the node refused the request for the project's files; a request must name a volume, and at most ${MAX_PROJECT_FILES} relative paths inside that volume; if the client is tsctl, report this as a bug`,
       );
     }
     return withStatusErrors(volumeFolder(volumes, volume));

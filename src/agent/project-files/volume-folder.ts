@@ -20,7 +20,7 @@ export async function volumeFolder(volumes: NodeVolumes, name: string): Promise<
   const unfit = volumeHostAccess(found[0].driver, found[0].options);
   if (unfit)
     throw new VolumeError(
-      `cannot copy the project's files into volume ${name}, because the volume has ${unfit}`,
+      `cannot copy the project's files into volume ${name}, because the volume uses ${unfit}; only a local volume without driver options can receive the files`,
       "refused",
     );
   return realpath(found[0].mountpoint);

@@ -39,7 +39,7 @@ export function secretValues(
 ): ReadonlyMap<string, string> {
   if (variables?.length && !isInMemory(folder)) {
     throw new TaskError(
-      `${taskLabel}: ${folder} is on a disk, and variables from secrets are never written to a disk; mount a tmpfs at /run on the node`,
+      `${taskLabel}: cannot set variables from secrets, because ${folder} is on a disk; the values of these variables are never written to a disk; mount a tmpfs at /run on the node`,
       true,
     );
   }

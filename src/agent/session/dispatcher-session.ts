@@ -227,7 +227,10 @@ export class DispatcherSession {
     try {
       const refused = await open.transport.updateTaskStatus(sessionId, batch, RPC_TIMEOUT_MS);
       for (const { taskId, reason } of refused) {
-        this.#options.log(`the manager rejected the status report of task ${taskId}: ${reason}`, "warning");
+        this.#options.log(
+          `the manager rejected the status report of task ${taskId}: ${reason}; the managers may show an outdated state for this task`,
+          "warning",
+        );
       }
       this.#step({ kind: "statusesTaken", epoch });
     } catch (error) {

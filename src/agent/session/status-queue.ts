@@ -87,7 +87,10 @@ export class StatusQueue {
   refused(reason: string): readonly string[] {
     const batch = this.#inFlight;
     this.#inFlight = [];
-    if (batch.length === 1) return [`the manager rejected the status report of task ${batch[0]!.taskId}: ${reason}`];
+    if (batch.length === 1)
+      return [
+        `the manager rejected the status report of task ${batch[0]!.taskId}: ${reason}; the managers may show an outdated state for this task`,
+      ];
     this.#singleRetries.push(...batch.filter(({ taskId }) => !this.#waiting.has(taskId)));
     if (this.#singleRetries.length > 0) this.#sendAtMs = 0;
     return [];

@@ -59,7 +59,9 @@ export class TaskTraffic {
   async sample({ taskIds, listenMs, refusals }: SampleRequest, over: AbortSignal): Promise<SampleResponse> {
     if (listenMs > MAX_LISTEN_MS) throw invalidArgument(`traffic can be sampled for at most ${MAX_LISTEN_MS} ms`);
     if (refusals && refusals.serviceIds.length > MAX_SERVICES) {
-      throw invalidArgument(`a node can report the traffic of at most ${MAX_SERVICES} services at once`);
+      throw invalidArgument(
+        `a node can report the traffic of at most ${MAX_SERVICES} services at once; ask for fewer services`,
+      );
     }
     const found = await this.#find(taskIds);
     const asked = refusals && this.#options.refusedDestinations?.(refusals.serviceIds).catch(() => undefined);
@@ -136,7 +138,7 @@ export class TaskTraffic {
 
   #find(taskIds: readonly string[]): Promise<(SandboxAddress | Error)[]> {
     if (taskIds.length > MAX_TASKS)
-      throw invalidArgument(`a node can report the traffic of at most ${MAX_TASKS} tasks at once`);
+      throw invalidArgument(`a node can report the traffic of at most ${MAX_TASKS} tasks at once; ask for fewer tasks`);
     return Promise.all(taskIds.map((id) => this.#options.sandboxOf(id).catch((error: Error) => error)));
   }
 }

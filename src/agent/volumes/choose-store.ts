@@ -25,7 +25,7 @@ export function chooseVolumeStore(
   if (name !== "" && isInFolder(name)) {
     if (isLocal) return "folder";
     throw new VolumeError(
-      `create ${name}: the node already has a volume of this name with the driver ${LOCAL_DRIVER}`,
+      `create ${name}: the node already has a volume of this name with the driver ${LOCAL_DRIVER}; to use the driver ${driver}, choose another name`,
       "refused",
     );
   }
@@ -34,7 +34,7 @@ export function chooseVolumeStore(
   if (hasEngine) return "engine";
   const what = isLocal ? `volume options (${Object.keys(options).join(", ")})` : `the volume driver ${driver}`;
   throw new VolumeError(
-    `create ${name || "volume"}: ${what} need${isLocal ? "" : "s"} a Docker Engine, and this node has none`,
+    `create ${name || "volume"}: ${what} need${isLocal ? "" : "s"} a Docker Engine, and this node has none; install Docker on the node, or use a local volume without options`,
     "refused",
   );
 }

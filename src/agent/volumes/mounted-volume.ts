@@ -41,7 +41,7 @@ export function withOwnVolumes(mounts: readonly Mount[], own: ReadonlyMap<string
     if (mount.volumeOptions?.subpath) {
       // A program that writes to the volume could insert a link into the path between a check and the mount.
       throw new VolumeError(
-        `volume ${mount.source} is in the node's state directory, so a container can mount only the whole volume, not the subpath ${mount.volumeOptions.subpath}`,
+        `volume ${mount.source} is in the node's state directory, so a container can mount only the whole volume, not the subpath ${mount.volumeOptions.subpath}; remove the subpath from the mount`,
         "refused",
       );
     }

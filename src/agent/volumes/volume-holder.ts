@@ -39,7 +39,10 @@ export async function holdVolumes(
   return drafts.map((draft, at) => {
     const source = mounts.find(({ Destination }) => Destination === targetOf(at))?.Source;
     if (source) return source;
-    throw new EngineError(`the driver of volume ${draft.name} did not report a mount point`, 500);
+    throw new EngineError(
+      `the driver of volume ${draft.name} did not report a mount point, so the volume cannot be mounted in the task; check the volume driver on this node`,
+      500,
+    );
   });
 }
 

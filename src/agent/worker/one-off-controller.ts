@@ -47,7 +47,9 @@ export class OneOffController implements TaskController {
 
   async attach(spec: ExecSpec, gone: AbortSignal): Promise<ExecSession> {
     if (this.#caller)
-      this.#fail("a one-off task runs only one command, and another client has already started that command");
+      this.#fail(
+        "another client has already started the command of this one-off task; a one-off task runs only one command, so start a new one-off task",
+      );
     const mayRunImage = toolboxTargetId(this.#task) || projectRunOf(this.#task);
     if (spec.command.length === 0 && !mayRunImage) this.#fail("no command specified");
     this.#inner = this.#controllerOf(withCommand(this.#task, spec));

@@ -315,7 +315,7 @@ export class Worker {
     if (executor) return executor;
     const names = this.#options.executors.map((candidate) => candidate.runtime).join(", ") || "none";
     throw new TaskError(
-      `${taskLabel(task)}: this node cannot run tasks of runtime ${runtime} (available: ${names})`,
+      `${taskLabel(task)}: this node cannot run tasks of runtime ${runtime} (available: ${names}); use a placement constraint to run the service on another node`,
       true,
     );
   }

@@ -83,7 +83,7 @@ async function waitForEarlier(invocation: Invocation, manager: Connection, earli
   const what = `an earlier backup of ${subjectText(earlier)}`;
   if (flags.detach === true) {
     throw new CommandError(
-      `${what} is already in progress; that backup may not have the latest changes; to wait for it and start a new one, leave out --detach`,
+      `${what} is already in progress, so no new backup was started; the earlier backup may not have the latest changes; to wait for the earlier backup and then start a new one, leave out --detach`,
     );
   }
   tell(invocation, `waiting for ${what}`);

@@ -43,7 +43,9 @@ async function fetchToOutput(invocation: Invocation, request: ReadBackupRequest)
   const backup = await openBackup(invocation, request);
   const content = await contentOf(backup);
   if (terminal.isOutputScreen && content.entry!.type === "dir") {
-    throw new UsageError("a folder is written as a tar archive; redirect the output, or name a destination");
+    throw new UsageError(
+      "cannot write a folder to the terminal, because a folder is written as a tar archive; redirect the output to a file, or name a destination",
+    );
   }
   const showsProgress = flags.quiet !== true && !terminal.isOutputScreen;
   for await (const data of dataOf(invocation, backup, content, showsProgress)) await terminal.pass(data, "output");

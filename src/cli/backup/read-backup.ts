@@ -41,7 +41,8 @@ export function readRequest(invocation: Invocation, lists: boolean): ReadBackupR
   const flags = new FlagReader(invocation.flags);
   if (flags.has("--backup")) flags.refuse(["--at"], "cannot be combined with --backup");
   const path = pathInVolume(invocation.args[1] ?? "");
-  if (path === undefined) throw new UsageError('PATH must not contain ".."; it is relative to the top of the volume');
+  if (path === undefined)
+    throw new UsageError('PATH must not contain ".."; give the path from the top folder of the volume');
   return {
     volume: volumeArgument(invocation),
     target: flags.value("--target", nonEmpty) ?? "",

@@ -51,7 +51,7 @@ async function unpackFolder(
     while (open.length > 0 && open.at(-1)!.name !== name.slice(0, slash)) await leave(open.pop()!);
     if (open.length === 0 || ["", ".", ".."].includes(own.toString())) {
       throw new ClientError(
-        `stopped unpacking, because the backup has a file that would be written outside of the destination folder: ${JSON.stringify(name)}`,
+        `stopped unpacking, because the backup has a file that would be written outside of the destination folder: ${JSON.stringify(name)}; the backup may be damaged, or may have been tampered with`,
       );
     }
     if (open.length === 1 && specials.has(own.toString())) continue;
@@ -66,6 +66,8 @@ async function unpackFolder(
     written++;
   }
   if (written !== count)
-    throw new ClientError(`the folder is incomplete; only ${written} of its ${count} entries were received`);
+    throw new ClientError(
+      `the folder is incomplete; only ${written} of its ${count} entries were received; to check the backup, run "tsctl backup verify"`,
+    );
   while (open.length > 0) await leave(open.pop()!);
 }

@@ -81,7 +81,7 @@ const backUp: Action = async (invocation) => {
   }
   flags.refuse(
     ["--key-file"],
-    "cannot be combined with --target, because a backup to a target is encrypted with the target's recovery key",
+    "cannot be combined with --target, because a backup to a target is encrypted with the target's recovery key; leave out --key-file",
   );
   return runBackup(invocation, { volume: "", target });
 };
@@ -117,7 +117,9 @@ async function checkReplaceable(target: string, keyFile: string | undefined): Pr
   if (!found.isFile()) throw new CommandError(`${target} is not a regular file; give the name of the file to write`);
   const key = keyFile === undefined ? undefined : await stat(keyFile);
   if (key?.dev === found.dev && key.ino === found.ino)
-    throw new CommandError(`${target} is the key file: write the backup to another file`);
+    throw new CommandError(
+      `${target} is the key file, which the backup would overwrite; write the backup to another file`,
+    );
 }
 
 /** @param what is named in the error @throws CommandError */

@@ -23,14 +23,14 @@ export async function reportEncryption(
     .map(networkName);
   if (isNew && clear.length > 0) {
     throw new CommandError(
-      'tswarmd is too old for --network-encryption; run "tsctl leave --force", upgrade it, and try again',
+      'the cluster was created without network encryption, because tswarmd is too old for --network-encryption; to start over, run "tsctl leave --force", upgrade tswarmd, and create the cluster again',
     );
   }
   const gap = encryptionGap(setting, isNew, nodes);
   printWarnings(invocation.terminal, [
     ...(gap ? [`${isNew ? "the ingress" : "a new"} network: ${gap}`] : []),
     ...(clear.length > 0
-      ? [`existing networks stay unencrypted until they are created again: ${nameList(clear)}`]
+      ? [`existing networks stay unencrypted until you remove them and create them again: ${nameList(clear)}`]
       : []),
   ]);
 }

@@ -111,7 +111,9 @@ export async function waitForSwitch(
   await poll({ now: () => terminal.now(), signal: new AbortController().signal, waitTimeoutMs }, async () => {
     progress = assessSwitch(await listNodes(connection), choice);
     if (progress.pending.length > 0 && !isAnnounced) {
-      terminal.writeError("waiting for the nodes; a node that changes its load balancer resets its open connections\n");
+      terminal.writeError(
+        "waiting for the nodes to switch their load balancer; the switch resets the open connections on each node\n",
+      );
       isAnnounced = true;
     }
     return progress.pending.length === 0 || undefined;
@@ -119,7 +121,7 @@ export async function waitForSwitch(
   const { pending, absent, differing } = progress;
   if (absent.length > 0)
     terminal.writeError(
-      `not waiting for ${remarksText(absent)}: each node changes its load balancer when it is back\n`,
+      `not waiting for ${remarksText(absent)}; these nodes switch their load balancer when they are back\n`,
     );
   if (pending.length + differing.length === 0) return;
   const remedy =

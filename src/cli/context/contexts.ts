@@ -72,7 +72,9 @@ export function readContexts(env: Environment): Contexts {
   } catch {
     // The error is thrown below.
   }
-  throw new UnusableContextsError(`${file} is not a valid contexts file; fix or remove the file`);
+  throw new UnusableContextsError(
+    `${file} is not a valid contexts file; fix or remove the file; if you remove the file, its contexts and certificates are lost`,
+  );
 }
 
 /** After `su` or `sudo -u`, the variables may still name the folder of another user, whose contexts do not count. */

@@ -59,7 +59,7 @@ const dockerContext: Action = async (invocation) => {
   terminal.writeError(`Run "docker context use ${name}" to make it the current context.\n`);
   if (!LIST_WORDS.includes(name)) return;
   printWarnings(terminal, [
-    `a context named "${name}" was created; to list the contexts instead, run "docker context ls"`,
+    `a context named "${name}" was created; if you meant to list the contexts, run "docker context ls"`,
   ]);
 };
 
@@ -102,7 +102,7 @@ function lacksKey({ host }: SshSocket, files: readonly string[]): DetailedError 
   return new DetailedError(
     `docker cannot log in to ${host}`,
     [
-      "Docker runs ssh itself, and cannot be given the key file of tsctl's context.",
+      "The context of tsctl names an SSH key file, but a Docker context has no setting for a key file.",
       "Add these lines to ~/.ssh/config, then run this command again:",
       `  Host ${host}`,
       ...files.map((file) => `    IdentityFile "${file}"`),

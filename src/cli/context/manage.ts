@@ -96,11 +96,13 @@ const updateContext: Action = async ({ args: [name = ""], flags, settings: { giv
     const text = given.socket ?? addressesOf(old).join(",");
     const { kind } = parseSocketAddress(text, given.socket === undefined ? `context ${name}` : "--socket");
     if (kind !== "tcp" && certificate !== undefined)
-      throw new UsageError(`--certificate is only for HOST:PORT, and the address of ${name} is ${text}`);
+      throw new UsageError(
+        `--certificate is only for HOST:PORT addresses; the address of context ${name} is ${text}; leave out --certificate`,
+      );
     // The context may hold the only copy of the key.
     if (kind !== "tcp" && canLearn(old))
       throw new UsageError(
-        `context ${name} was not changed, because it would lose its certificate; an address such as ${text} uses no certificate, and the context may hold the only copy; create another context for that address`,
+        `context ${name} was not changed, because it would lose its certificate; the new address ${text} uses no certificate; the context may hold the only copy of the certificate's key; create another context for the new address`,
       );
     const { socket, fallbacks, learned, ...rest } = old;
     // New addresses may be those of a restored copy of the cluster, whose CA would verify the former managers too.

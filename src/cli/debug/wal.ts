@@ -47,7 +47,7 @@ export const debugWal: Action = async ({ flags: values, settings, terminal }) =>
     if (!(error instanceof DiskError)) throw error;
     throw new CommandError(
       error.code === "not-found"
-        ? `${stateDir} contains no Raft log (use --state-dir to choose another directory)`
+        ? `${stateDir} contains no Raft log; only managers have a Raft log; to read another directory, use --state-dir`
         : error.message,
     );
   }

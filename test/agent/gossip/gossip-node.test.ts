@@ -159,7 +159,10 @@ test("a node with a damaged key file says so, and waits for keys", async (t) => 
   writeFileSync(join(stateDir, "network/gossip-keys.json"), '["AAAA');
   const a = group(t)(1, { stateDir });
   await a.node.start();
-  t.regex(a.lines.join("\n"), /^cannot read the gossip keys in \S+: waiting for a manager to send them$/);
+  t.regex(
+    a.lines.join("\n"),
+    /^cannot read the gossip keys in \S+; .* until a manager sends the keys again, which is automatic$/,
+  );
   t.is(a.node.problem, "waiting for a manager to send the keys that encrypt gossip between nodes");
   a.node.setKeys(keysAfter(0));
   t.is(a.node.problem, undefined);
@@ -183,7 +186,10 @@ for (const protocol of ["TCP", "UDP"]) {
     await a.sees(b);
     t.is(a.lines.length, 2);
     t.regex(a.lines[0]!, /is in use, so this node does not gossip; .*; stop the program that "ss /);
-    t.is(a.lines[1], `port ${PORT} is free now, so this node exchanges task states with other nodes (gossip)`);
+    t.is(
+      a.lines[1],
+      `port ${PORT} is free now, so this node has started to exchange task states directly with other nodes (gossip)`,
+    );
   });
 }
 
@@ -246,7 +252,9 @@ test("a listener that throws and a message that is too large are warnings", asyn
   a.node.broadcast("key", Buffer.alloc(2000));
   await b.hears(a, "hello");
   t.deepEqual(b.lines, ["gossip: broken listener"]);
-  t.deepEqual(a.lines, ["a gossip message of 2000 bytes is not sent: the limit is 1366"]);
+  t.deepEqual(a.lines, [
+    "a gossip message of 2000 bytes was not sent, because the limit is 1366 bytes; other nodes still get task states from the managers",
+  ]);
 });
 
 test("a stop during the start frees the port", async (t) => {

@@ -96,7 +96,10 @@ test("a task is not ready before it has both addresses, nor its network before i
     t.false(error?.fatal);
     return error?.message;
   };
-  t.is(refused({ ...BOTH, addresses: ["10.0.1.4/24"] }), "task task1 has no IPv6 address on network n1 yet");
+  t.is(
+    refused({ ...BOTH, addresses: ["10.0.1.4/24"] }),
+    "task task1 has no IPv6 address on network n1 yet; the task cannot start until the managers assign one",
+  );
   t.is(refused({ ...BOTH, addresses: ["fd00:1::4/64"] }), "task task1 has no address on network n1 yet");
   t.is(refused({ ...BOTH, configs: [FOUR] }), "network n1 has no IPv6 subnet yet");
 });

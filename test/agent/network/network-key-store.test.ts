@@ -57,7 +57,8 @@ test("a damaged file is logged, and replaced once a manager has sent the keys ag
     t.is(new NetworkKeyStore(file, (line) => lines.push(line)).newest, 0, text);
   }
   t.is(lines.length, 3);
-  for (const line of lines) t.regex(line, /^cannot read the network encryption keys, .*: [^\n]*keys\.json[^\n]*$/);
+  for (const line of lines)
+    t.regex(line, /^cannot read the network encryption keys saved on this node: [^\n]*keys\.json[^\n]*$/);
 });
 
 const ENCRYPTED = { id: "n1", vni: 4097, encryption: "ipsec" } as NetworkFacts;

@@ -73,7 +73,7 @@ test("swap defaults to the memory limit, and can be zero, a given size or unlimi
 
 test("a missing controller is an error that names it, but only when a limit needs it", (t) => {
   const message = (what: string, name: string) => ({
-    message: `a ${what} limit needs the cgroup controller "${name}", which this node does not have`,
+    message: `a ${what} limit needs the cgroup controller "${name}", which this node does not have; enable the controller on the node, or remove the limit`,
   });
   t.throws(() => plan([emptyV2], { nanoCpus: 1 }), message("CPU", "cpu"));
   t.throws(() => plan([emptyV2], { memoryBytes: 1 }), message("memory", "memory"));

@@ -43,7 +43,7 @@ test("a spec that makes no sense has no controller", (t) => {
   refused(["sh"], { env: ["=x"] }, 'invalid environment variable name ""');
   refused(["sh"], { env: ["a b=x"] }, 'invalid environment variable name "a b"');
   refused(["sh"], { pidsLimit: -1 }, "resource limits must not be negative");
-  refused(["sh\0"], {}, "the command, working directory or user contains a NUL character");
+  refused(["sh\0"], {}, "the command, working directory or user contains a NUL character; remove that character");
   const escaping = processTask("../escape", ["sh"]);
   t.throws(() => bed.executor.controller(escaping), { message: /invalid task ID/ });
   const other = Task.fromPartial({

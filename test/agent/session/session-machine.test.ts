@@ -188,7 +188,10 @@ test("a refused batch is sent one by one, and only what is refused alone is give
   t.deepEqual(sentIds(at(16, { kind: "statusesRefused", epoch: 1, reason: "no" })), ["a"]);
   t.deepEqual(sentIds(at(17, { kind: "statusesTaken", epoch: 1 })), ["b"]);
   const refused = at(18, { kind: "statusesRefused", epoch: 1, reason: "not yours" });
-  t.deepEqual(refused[0], { kind: "log", line: "the manager rejected the status report of task b: not yours" });
+  t.deepEqual(refused[0], {
+    kind: "log",
+    line: "the manager rejected the status report of task b: not yours; the managers may show an outdated state for this task",
+  });
   t.deepEqual(sentIds(refused), ["c"]);
   t.deepEqual(at(19, { kind: "statusesTaken", epoch: 1 }), []);
 });

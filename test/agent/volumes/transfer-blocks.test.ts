@@ -88,7 +88,10 @@ test("the first pass fetches the checksums, and files are sent whole with a warn
   t.is(readdirSync(blocks).filter((name) => name.endsWith(".sums")).length, 2);
   shell(blocks, `sums=$(echo *-${statSync(join(move.data, "second")).ino}.sums); rm $sums; mkdir $sums`);
   t.true((await finish(t, move, "poke first; poke second")) > 8_600_000);
-  t.regex(move.source.logged.join(), /^the large files of volume \S+ are sent whole, which takes longer: EISDIR/);
+  t.regex(
+    move.source.logged.join(),
+    /^the large files of volume \S+ are sent whole, which takes longer, .* failed: EISDIR/,
+  );
 });
 
 /** Requests that name something outside of the volume. The receiver runs unconfined here, so only its own checks hold. */

@@ -284,7 +284,10 @@ test("a task of a runtime that this node has not is rejected by name", async (t)
   const { worker, journal, statuses } = await makeBed(t);
   worker.apply(complete([assignedTask("one", { spec: { runtime: { $case: "container", value: { image: "x" } } } })]));
   await journal.seen("REJECTED one");
-  t.is(statuses.get("one")!.err, "web.1: this node cannot run tasks of runtime container (available: process)");
+  t.is(
+    statuses.get("one")!.err,
+    "web.1: this node cannot run tasks of runtime container (available: process); use a placement constraint to run the service on another node",
+  );
   t.is(statuses.get("one")!.message, "resolving controller failed");
 });
 

@@ -110,9 +110,13 @@ function withLimits(begin: CaptureBegin): CaptureBegin {
   if (filled.maxBytes < minBytes || filled.maxBytes > maxBytes)
     throw invalidArgument(`a capture's size must be between ${formatBytes(minBytes)} and ${formatBytes(maxBytes)}`);
   if (begin.ports.length > ports || begin.ports.some((port) => port < 1 || port > 65_535))
-    throw invalidArgument(`a capture takes at most ${ports} ports, each between 1 and 65535`);
+    throw invalidArgument(
+      `cannot start the capture; specify at most ${ports} ports with --port, each between 1 and 65535`,
+    );
   if (begin.peers.length > peers || begin.peers.some((peer) => isIP(peer) === 0 || peer.includes("%")))
-    throw invalidArgument(`a capture takes at most ${peers} peers, each an IP address without a zone`);
+    throw invalidArgument(
+      `cannot start the capture; specify at most ${peers} addresses with --peer, each an IP address without a zone suffix such as %eth0`,
+    );
   return filled;
 }
 
@@ -160,7 +164,10 @@ function withBothNumbers(ports: readonly number[], task: Task): readonly number[
  */
 function checkOnHost(task: Task, ports: readonly number[], { noHostAccess, managers }: TaskCaptureOptions): void {
   const where = `${taskLabel(task)} is in the host's network`;
-  if (noHostAccess) throw failedPrecondition(`${where}, and its node refuses access to the host (--no-host-access)`);
+  if (noHostAccess)
+    throw failedPrecondition(
+      `${where}, so a capture would record the host's traffic; the node refuses that, because its tswarmd runs with --no-host-access; use tcpdump on the node instead`,
+    );
   if (ports.length === 0)
     throw failedPrecondition(
       `${where}, so a capture of all ports would also record the connection that delivers the capture; choose the task's ports with --port`,

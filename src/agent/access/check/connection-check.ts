@@ -54,7 +54,7 @@ export function connectionCheck(options: ConnectionCheckOptions): readonly CallH
       const areValid = targets.every((one) => isIP(one.address) && (one.echoAddress === "" || isIPv4(one.echoAddress)));
       if (port === 0 || port > MAX_PORT || targets.length > MAX_TARGETS || !areValid) {
         throw invalidArgument(
-          `cannot check the connection; the check needs a port from 1 to ${MAX_PORT}, and at most ${MAX_TARGETS} IP addresses`,
+          `cannot check the connection, because the request is invalid; the check needs a port from 1 to ${MAX_PORT}, and at most ${MAX_TARGETS} IP addresses`,
         );
       }
       return inTask(options, taskId, async (namespace) => {

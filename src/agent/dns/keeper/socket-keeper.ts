@@ -169,7 +169,10 @@ export class SocketKeeper {
   }
 
   #warn(text: string): void {
-    this.#options.log(`helper process that holds DNS queries while tswarmd restarts: ${text}`, "warning");
+    this.#options.log(
+      `problem with the DNS helper process: ${text}; without this helper, DNS queries of tasks can fail while tswarmd restarts`,
+      "warning",
+    );
   }
 }
 

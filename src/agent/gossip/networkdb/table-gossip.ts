@@ -166,7 +166,7 @@ export class TableGossip implements RowGossip {
     this.#send();
     if (machine.isNearlyFull && !this.#hasWarned)
       log(
-        "this node's table for the task states that other nodes send directly (gossip) is 90 % full; when the table is full, this node learns of further tasks only from the managers",
+        "this node's gossip table is 90 % full; the table holds the task states that other nodes send directly; when the table is full, this node learns of further tasks only from the managers",
         "warning",
       );
     this.#hasWarned = machine.isNearlyFull;

@@ -75,7 +75,7 @@ export class PathProber {
     if (changed.length > 0) onChange(new Set(changed.map(({ nodeId }) => nodeId)));
     for (const path of broken) {
       log(
-        `${nameOf(path)} cannot be reached by ${NAMES[path.kind]}; new connections avoid the tasks on that node`,
+        `${nameOf(path)} cannot be reached through the ${NAMES[path.kind]} tunnel; new connections avoid the tasks on that node; to test the network, run "tsctl net check"`,
         "warning",
       );
       onBroken(path);

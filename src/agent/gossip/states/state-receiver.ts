@@ -53,7 +53,10 @@ export class StateReceiver {
         onChange(states.nodeId);
       }
     } catch (error) {
-      log(`ignored the task states that ${from} sent by gossip: ${(error as Error).message}`, "warning");
+      log(
+        `ignored the task states that ${from} sent by gossip: ${(error as Error).message}; this node still gets task states from the managers`,
+        "warning",
+      );
       this.#penalties.note(sender);
       return undefined;
     }

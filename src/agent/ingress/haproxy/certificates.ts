@@ -33,7 +33,8 @@ export function checkCertificate(bytes: Uint8Array): CheckedCertificate {
       blocks.filter((block) => label.test(block.label)).map((block) => encodePem(block.label, block.der));
     const cert = encode(/^CERTIFICATE$/).join("");
     const [key] = encode(/^(?:RSA |EC )?PRIVATE KEY$/);
-    if (cert === "" || key === undefined) return { refusal: "it needs a certificate and an unencrypted key in PEM" };
+    if (cert === "" || key === undefined)
+      return { refusal: "the data must contain both a certificate and an unencrypted private key in PEM" };
     const privateKey = createPrivateKey(key);
     if (!new X509Certificate(cert).checkPrivateKey(privateKey))
       return { refusal: "its key belongs to another certificate" };

@@ -80,7 +80,7 @@ export function configOf(paths: Paths, settings: StartSettings, isBehindProxy = 
 function maxConnections({ maxDescriptors }: StartSettings): number {
   if (!(maxDescriptors >= MIN_DESCRIPTORS)) {
     throw new HaproxyError(
-      `HAProxy may open only ${maxDescriptors} files; raise the limit on open files to ${MIN_DESCRIPTORS} or more`,
+      `the HTTPS proxy cannot run, because HAProxy may open only ${maxDescriptors} files; raise tswarmd's limit on open files (LimitNOFILE) to ${MIN_DESCRIPTORS} or more`,
     );
   }
   return Math.min(MAX_CONNECTIONS, Math.floor((maxDescriptors - RESERVED_DESCRIPTORS) / 2));

@@ -81,7 +81,9 @@ function read(file: string, log: (line: string) => void): NetworkKeyRing {
   try {
     return readStateFile(file, readRing) ?? NO_KEYS;
   } catch (error) {
-    log(`cannot read the network encryption keys, waiting for a manager to send them: ${(error as Error).message}`);
+    log(
+      `cannot read the network encryption keys saved on this node: ${(error as Error).message}; a manager will send the keys again`,
+    );
     return NO_KEYS;
   }
 }

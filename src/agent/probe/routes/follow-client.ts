@@ -139,7 +139,7 @@ function checkedPort({ client, port }: FollowClientRequest): NativePort {
   const isAddress = client === canonicalIp(client) && scopeOf(client) === "global";
   if (isAddress && port && Object.hasOwn(PROTOCOLS, port.protocol)) return port;
   throw invalidArgument(
-    "cannot trace the client; the trace needs the client's global IP address, and a published port",
+    "cannot trace the client, because the request is invalid; specify a published port, and a client IP address that is not loopback or link-local",
   );
 }
 

@@ -28,7 +28,7 @@ export function defaultRuntime({ DefaultRuntime: name = RUNC, Runtimes: runtimes
   if (name === RUNC || name === OCI_RUNTIME || path === runtimes[OCI_RUNTIME]?.path) return { command: [RUNC] };
   if (path === "") {
     return {
-      problem: `the Docker Engine's default runtime ${name} is a containerd shim, which tswarm cannot connect to networks; in daemon.json, define the runtime with "path" instead of "runtimeType"`,
+      problem: `the Docker Engine's default runtime ${name} is a containerd shim; tswarm cannot attach containers of such a runtime to its networks; in daemon.json, define the runtime with "path" instead of "runtimeType"`,
     };
   }
   // The engine splits the arguments at spaces too, because it writes them into a script without quotes.

@@ -54,6 +54,8 @@ export function labelledMounts(
   return {
     binds: binds.map((parts) => parts.join(":")),
     mounts: mounts.filter((mount) => !isOwnVolume(mount)),
-    ...(path && { problem: `mount ${path}: with SELinux, the Docker Engine cannot label a path that has a colon` }),
+    ...(path && {
+      problem: `mount ${path}: with SELinux, the Docker Engine cannot label a path that has a colon; use a path without a colon`,
+    }),
   };
 }

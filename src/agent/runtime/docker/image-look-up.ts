@@ -76,7 +76,7 @@ async function askRegistry(
   if (isClusterImage(image))
     return {
       digest: "",
-      problem: "this image is stored in the cluster itself, so no registry can be asked about it",
+      problem: "cannot look up this image in a registry, because the image is stored in the cluster itself",
       isDenied: true,
     };
   const path = `/distribution/${normalizedText(referenceOf(image))}/json`;

@@ -80,7 +80,7 @@ export class LogLimits {
     } catch (error) {
       if (!isStatus(error, 404)) throw error;
       throw new EngineError(
-        "cannot read the Docker Engine's default log options, because another program removed tswarm's temporary container",
+        "cannot read the Docker Engine's default log options; tswarm reads them from a temporary container, and another program removed that container; check for a cleanup job such as docker container prune",
         NO_ANSWER,
       );
     } finally {

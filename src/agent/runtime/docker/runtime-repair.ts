@@ -74,7 +74,11 @@ export class RuntimeRepair {
     for (let pauseMs = FIRST_PAUSE_MS; !signal.aborted; pauseMs = Math.min(2 * pauseMs, LAST_PAUSE_MS)) {
       try {
         const done = await registration()?.();
-        if (done) log(`containers: the Docker Engine had lost the runtime ${OCI_RUNTIME}: ${done}`, "warning");
+        if (done)
+          log(
+            `containers: the Docker Engine had lost the runtime ${OCI_RUNTIME}: ${done}; if a configuration tool rewrites daemon.json, make the tool keep this runtime`,
+            "warning",
+          );
       } catch (error) {
         const reason = (error as Error).message;
         if (!signal.aborted) this.#report(`the runtime ${OCI_RUNTIME} cannot be registered again: ${reason}`);

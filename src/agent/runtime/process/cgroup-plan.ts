@@ -68,7 +68,10 @@ export function planCgroups(
   });
   const find = (name: TaskController) => folders.find((folder) => folder.hierarchy.controllers.has(name));
   const need = (name: TaskController, what: string) =>
-    find(name) ?? fail(`a ${what} limit needs the cgroup controller "${name}", which this node does not have`);
+    find(name) ??
+    fail(
+      `a ${what} limit needs the cgroup controller "${name}", which this node does not have; enable the controller on the node, or remove the limit`,
+    );
   const writes: { file: string; value: string; optional: boolean }[] = [];
   const write = (folder: CgroupFolder, name: string, value: string | number, optional = false) =>
     writes.push({ file: join(folder.path, name), value: String(value), optional });
@@ -97,7 +100,10 @@ export function planCgroups(
   const memory = find("memory");
   // The preferred cgroup is one whose processes can be killed all at once, or can at least be frozen first.
   const killable = (folders.find(({ hierarchy }) => hierarchy.version === 2) ?? find("freezer") ?? folders[0])?.path;
-  if (hasProbes && !killable) fail("a health check needs cgroups, which this node does not have");
+  if (hasProbes && !killable)
+    fail(
+      "a health check needs cgroups, which this node does not have; mount cgroups on the node, or remove the health check",
+    );
   return {
     ...(killable ? { killable } : {}),
     ...(hasProbes && killable ? { probes: join(killable, PROBE_CGROUP) } : {}),

@@ -63,7 +63,10 @@ export class ForkServer {
   async bindFile(mountNamespace: string, folder: string, name: string, target: string): Promise<void> {
     const status = await this.#ask("bind", mountNamespace, folder, name, target);
     if (status !== 0)
-      throw new TaskError(`cannot mount the task's ${name} over ${target}: mount exited with status ${status}`, false);
+      throw new TaskError(
+        `cannot mount the task's ${name} over ${target}: mount exited with status ${status}; the task may see the host's ${name} instead of its own`,
+        false,
+      );
   }
 
   /**
@@ -100,7 +103,10 @@ export class ForkServer {
   async runOutside(script: string, output: string): Promise<void> {
     const status = await this.#ask("once", script, output);
     if (status !== 0)
-      throw new TaskError(`${script} could not be run by systemd: systemd-run exited with status ${status}`, false);
+      throw new TaskError(
+        `systemd could not run tswarm's helper script ${script}: systemd-run exited with status ${status}; the node's journal may show why`,
+        false,
+      );
   }
 
   /**
@@ -121,7 +127,10 @@ export class ForkServer {
   async #ask(...words: readonly string[]): Promise<number> {
     const invalid = words.find((word) => /[\t\n]/.test(word));
     if (invalid !== undefined)
-      throw new TaskError(`a path must not contain tabs or line breaks: ${JSON.stringify(invalid)}`, true);
+      throw new TaskError(
+        `the path ${JSON.stringify(invalid)} cannot be used for a process task, because a path must not contain tabs or line breaks`,
+        true,
+      );
     const shell = this.#shell ?? this.#spawn();
     answersOf(shell).ref();
     return await new Promise((resolve, reject) => {

@@ -32,7 +32,9 @@ export async function checkHost(task: ProcessTask, fail: (reason: string) => nev
     const [resolvConf, hosts, hostname] = OWN_FILES.map((name) => mountTarget(`/etc/${name}`));
     return { account, mountTargets: { "resolv.conf": resolvConf!, hosts: hosts!, hostname: hostname! } };
   } catch (error) {
-    return fail(`cannot mount the task's resolv.conf, hosts and hostname in /etc: ${(error as Error).message}`);
+    return fail(
+      `cannot mount the task's resolv.conf, hosts and hostname in /etc: ${(error as Error).message}; check these three files in the host's /etc`,
+    );
   }
 }
 

@@ -89,7 +89,7 @@ export class MountGuard {
         .then(() => this.#repairMounts())
         .catch((error: Error) =>
           this.#log(
-            `cannot check that process tasks still have their own resolv.conf, hosts and hostname in /etc: ${error.message}`,
+            `cannot check that process tasks still have their own resolv.conf, hosts and hostname in /etc: ${error.message}; if a task no longer resolves service names, restart the task`,
             "warning",
           ),
         );

@@ -74,7 +74,7 @@ export class OutputTrimmer {
       await run("fallocate", ["--punch-hole", "--offset", "0", "--length", String(lengthBytes), path]);
     } catch (error) {
       this.#log(
-        `${path}: emptied, because its oldest part could not be removed: ${(error as Error).message.trim()}`,
+        `the task log ${path} has reached its size limit, and its oldest lines could not be removed: ${(error as Error).message.trim()}; the whole log is emptied instead`,
         "warning",
       );
       await truncate(path, 0);

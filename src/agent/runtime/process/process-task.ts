@@ -59,7 +59,8 @@ export function readProcessTask(task: Task): ProcessTask {
   const [program, ...args] = spec.command;
   if (!program) return fail("the service has no command");
   for (const text of [...spec.command, spec.dir, spec.user]) {
-    if (text.includes("\0")) fail("the command, working directory or user contains a NUL character");
+    if (text.includes("\0"))
+      fail("the command, working directory or user contains a NUL character; remove that character");
   }
   if (spec.dir && !spec.dir.startsWith("/")) fail(`the working directory ${spec.dir} is not an absolute path`);
   const stopSignal = parseSignal(spec.stopSignal || "SIGTERM") ?? fail(`no such stop signal: ${spec.stopSignal}`);

@@ -146,7 +146,7 @@ export class PruneGuards {
       if (this.#options.hasEngine()) await this.#turns.run(work);
       return [];
     } catch (error) {
-      const warning = `volume ${volume} cannot be protected from "docker volume prune" while its tasks are stopped: ${(error as Error).message}`;
+      const warning = `volume ${volume} cannot be protected from "docker volume prune": ${(error as Error).message}; do not prune volumes on this node while the volume's tasks are stopped`;
       this.#options.log(warning, "warning");
       return [warning];
     }

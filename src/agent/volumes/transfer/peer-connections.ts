@@ -74,7 +74,7 @@ export class PeerListener {
         this.#server.close();
       }
       throw new VolumeError(
-        "cannot open a port for the volume transfer, because services publish all ports that were tried; try again",
+        "cannot open a port for the volume transfer, because each port that was tried is already published by a service; try again",
         "refused",
       );
     } finally {
@@ -136,7 +136,10 @@ export async function connectToPeer(
     signal.throwIfAborted();
     const advice = sandbox ? '; to test the ingress network, run "tsctl net check"' : "";
     const why = timeout.signal.aborted ? `no answer${advice}` : (error as Error).message;
-    throw new VolumeError(`cannot connect to the target at ${to.address} port ${to.port}: ${why}`, "away");
+    throw new VolumeError(
+      `cannot connect to the target node of the volume move at ${to.address} port ${to.port}: ${why}`,
+      "away",
+    );
   } finally {
     clearTimeout(timer);
     closeSync(namespace);

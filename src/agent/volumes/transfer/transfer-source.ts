@@ -149,7 +149,10 @@ export class TransferSource {
     if (status === 0) return true;
     await rm(join(folder, BLOCKS), { recursive: true, force: true });
     const why = (report?.status && report.message) || messages.chief || `status ${status}`;
-    node.log(`the large files of volume ${this.#name} are sent whole, which takes longer: ${why}`, "warning");
+    node.log(
+      `the large files of volume ${this.#name} are sent whole, which takes longer, because sending only their changed blocks failed: ${why}`,
+      "warning",
+    );
     return false;
   }
 

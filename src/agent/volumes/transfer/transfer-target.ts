@@ -119,7 +119,7 @@ export async function checkSpace(name: string, { mountpoint }: Volume, sizeBytes
   if (blocks === 0 || bavail * bsize >= neededBytes) return;
   const figures = `${formatBytes(bavail * bsize)} are free, and ${formatBytes(neededBytes)} are needed`;
   throw new VolumeError(
-    `not enough space for volume ${name}: ${figures} (${formatBytes(sizeBytes)} of data, plus a safety margin)`,
+    `not enough space for volume ${name}: ${figures} (${formatBytes(sizeBytes)} of data, plus a safety margin); free disk space on the node that receives the data`,
     "refused",
   );
 }

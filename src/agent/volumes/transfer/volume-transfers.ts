@@ -90,11 +90,13 @@ export class VolumeTransfers {
     if (!ENDINGS.includes(kind)) {
       if (!BEGINNINGS.includes(kind)) {
         throw failedPrecondition(
-          `the node's agent was restarted during the move of volume ${id.volume}, so the move cannot continue`,
+          `the node's agent was restarted during the move of volume ${id.volume}, so the move cannot continue; run the move again`,
         );
       }
       if (this.#transfers.size >= MAX_TRANSFERS)
-        throw failedPrecondition(`too many concurrent volume moves on this node (limit: ${MAX_TRANSFERS})`);
+        throw failedPrecondition(
+          `too many concurrent volume moves on this node (limit: ${MAX_TRANSFERS}); try again when another move has finished`,
+        );
     }
     const transfer = new Transfer(new TransferContext(this.#node, id));
     this.#transfers.set(key, transfer);

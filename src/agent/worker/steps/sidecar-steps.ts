@@ -51,7 +51,7 @@ export class SidecarSteps implements TaskPart {
     const sandbox = await this.#shared.borrow();
     if (!sandbox)
       throw new TaskError(
-        `${this.#task.label}: cannot start, because this task shares the network of another task, which has ended`,
+        `${this.#task.label}: cannot start, because the task whose network this task shares has ended`,
         false,
       );
     return sandbox;

@@ -219,7 +219,8 @@ test("the number of connections fits the limit of descriptors", (t) => {
   t.regex(textFor(4096), /maxconn 1848\n/);
   t.regex(textFor(Number.POSITIVE_INFINITY), /maxconn 50000\n/);
   t.throws(() => textFor(256), {
-    message: "HAProxy may open only 256 files; raise the limit on open files to 1024 or more",
+    message:
+      "the HTTPS proxy cannot run, because HAProxy may open only 256 files; raise tswarmd's limit on open files (LimitNOFILE) to 1024 or more",
   });
 });
 

@@ -106,7 +106,8 @@ export class TaskCommands {
     const supervisor = supervision.runningSupervisor() ?? fail("the task is not running");
     if (spec.command.length === 0) fail("no command specified");
     for (const text of [...spec.command, spec.dir, spec.user]) {
-      if (text.includes("\0")) fail("the command, working directory or user contains a NUL character");
+      if (text.includes("\0"))
+        fail("the command, working directory or user contains a NUL character; remove that character");
     }
     if (spec.dir !== "" && !spec.dir.startsWith("/")) fail(`the working directory ${spec.dir} is not an absolute path`);
     const account = readAccount(spec.user || task.user, spec.user ? [] : task.groups, fail);
