@@ -30,7 +30,7 @@ export class RuleRunner {
         ...problemAbout("rule-failed", CLUSTER, `rule/${name}`),
         severity: "warning",
         affected: subject ? [...earlier, subject] : earlier,
-        summary: "a part of the diagnosis has failed, so problems may be missing",
+        summary: "a part of the diagnosis has failed, so the cluster may have problems that are not listed",
         cause: `the rule "${name}" has a defect; please report that as a bug in tswarm`,
         output: oneLine(String(error)),
         command: "tsctl version",

@@ -121,7 +121,9 @@ test("a revision whose config or network is gone is refused, also when another h
   t.is(status, 1);
   t.regex(
     stderr,
-    new RegExp(`^tsctl: cannot roll back service web to revision 3; its config site, network ${network} were removed`),
+    new RegExp(
+      `^tsctl: cannot roll back service web to revision 3; that revision needs config site, network ${network}, which were removed`,
+    ),
   );
   t.is(cluster.service(id)!.spec, spec);
   t.regex((await run("service", "rollback", "-d", "--to", "1", "web")).stderr, /changes the replicas from 0 to 1/);

@@ -31,7 +31,7 @@ test("the lock is exclusive, and is released when its holder gets SIGKILL", asyn
   const { path, lockFile } = folder(t);
   const child = await holder(t, path);
   t.throws(() => StateDirectory.open(path), {
-    message: `another tswarmd (process ${child.pid}) is using the state directory ${path}`,
+    message: `another tswarmd (process ${child.pid}) is using the state directory ${path}; only one tswarmd can use the directory at a time, so stop the other one first`,
   });
   child.kill("SIGKILL");
   await once(child, "exit");

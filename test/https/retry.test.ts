@@ -21,7 +21,10 @@ test.serial("why names retry for a route that loses requests", async (t) => {
     },
     90_000,
   );
-  t.regex(await why(), /of its requests were lost in the last hour.* whose task closed a reused connection/);
+  t.regex(
+    await why(),
+    /requests to this service failed without an answer in the last hour.* whose task closed a reused connection/,
+  );
 
   await bed().tsctl(...ADVICE.split(" ").slice(1));
   await cluster.until("the problem has ended", async () => !(await why()).includes(ADVICE));

@@ -84,7 +84,7 @@ function rejoined({ state, name, node }: KnownVolume, volumes: readonly KnownVol
   const advice = say`if that host has joined again, use its copy with "tsctl volume pin ${name} --node ${copy.nodeId}"`;
   return warning(
     "rejoined",
-    say`volume ${name} is pinned to an unreachable node named ${node}, and another node with the same name has a copy`,
+    say`volume ${name} is pinned to an unreachable node named ${node}; a second node, also named ${node}, has a copy, as happens when a host leaves the cluster and joins again`,
     advice,
   );
 }

@@ -66,7 +66,7 @@ export async function resolveTarget(
     }
     if (error instanceof NotFoundError && namesHeld(snapshot, argument)) {
       throw new CommandError(
-        `${argument} is held since the cluster was recovered, so the managers do not change its tasks; to see why, run "tsctl why"`,
+        `${argument} is held since the cluster was recovered, and cannot be diagnosed by name; the managers do not change the tasks of a held service; to see the reason and the next step, run "tsctl why"`,
       );
     }
     if (!(error instanceof NotFoundError) || argument !== SELF || (kind ?? "node") !== "node") throw error;

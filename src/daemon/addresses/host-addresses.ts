@@ -109,7 +109,7 @@ export async function findHostAddresses(query: AddressQuery): Promise<HostAddres
   const onVpn = vpn && { vpn, isVpnMissing: !linkWith(existing, vpn.address) };
   if (natAddress && !isIPv4(address)) {
     throw new HostFactsError(
-      `${natAddress} cannot be the data path address; the address is not on this host, so tswarm takes it for that of a NAT router; behind NAT, this host needs an IPv4 address of its own, and has none`,
+      `${natAddress} cannot be the data path address; no interface of this host has that address, so tswarm assumes that the host is behind NAT; a host behind NAT needs a local IPv4 address, but none was found; give the host an IPv4 address, or set --data-path-addr to one of the host's own addresses`,
     );
   }
   const translated = natAddress && natAddress !== address ? { address: natAddress, boundAddress: address } : {};

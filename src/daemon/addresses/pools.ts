@@ -30,14 +30,18 @@ export function checkAddressPools(pools: readonly string[], maskLength: number):
     throw new AddressError("--default-addr-pool-mask-length needs --default-addr-pool");
   }
   if (length > MAX_PREFIX_LENGTH)
-    throw new AddressError(`subnet size is out of range: ${length}, at most ${MAX_PREFIX_LENGTH}`);
+    throw new AddressError(
+      `subnet size is out of range: ${length}; set --default-addr-pool-mask-length to at most ${MAX_PREFIX_LENGTH}`,
+    );
   const ranges = pools.map((text) => {
     const range = parseRange(text);
     if (range?.family !== 4) {
       throw new AddressError(`invalid default address pool "${text}": must be an IPv4 subnet, such as 10.20.0.0/16`);
     }
     if (range.length > length) {
-      throw new AddressError(`the default address pool ${text} is smaller than one subnet of /${length}`);
+      throw new AddressError(
+        `the default address pool ${text} is smaller than one subnet of /${length}; each network gets a subnet of that size, so use a larger pool, or raise --default-addr-pool-mask-length`,
+      );
     }
     return { ...range, text };
   });

@@ -24,7 +24,7 @@ function checkLocalAccess(socket: Socket): "all" {
   if (managerUid !== undefined && peerUser(descriptorOf(socket)) === managerUid) {
     throw new ApiError(
       403,
-      "permission denied: the unprivileged user that runs tswarm's manager may not use this socket, which gives root access to the host",
+      "permission denied: the unprivileged user that runs tswarm's manager may not use this socket, which gives root access to the host; run the command as another user, such as root",
     );
   }
   return "all";

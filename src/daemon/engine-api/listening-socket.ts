@@ -116,8 +116,14 @@ async function listenAt(
 async function checkReplaceable(path: string): Promise<void> {
   const found = lstatSync(path, { throwIfNoEntry: false });
   if (!found || isPlaceholder(found) || (found.isDirectory() && readdirSync(path).length === 0)) return;
-  if (!found.isSocket()) throw new Error(`cannot create the socket ${path}: a file exists at that path`);
-  if (await isServed(path)) throw new Error(`cannot listen on the socket ${path}: in use by another tswarmd`);
+  if (!found.isSocket())
+    throw new Error(
+      `cannot create the socket ${path}: a file exists at that path; the file is not a socket, so tswarmd does not replace it; move the file away, or choose another path`,
+    );
+  if (await isServed(path))
+    throw new Error(
+      `cannot listen on the socket ${path}: in use by another tswarmd; stop that tswarmd first, or choose another path`,
+    );
 }
 
 /** The package puts an empty file in the socket's place when the host starts. */

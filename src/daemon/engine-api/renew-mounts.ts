@@ -27,11 +27,14 @@ export async function renewMounts(sockets: readonly string[], log: Log, signal: 
       if (said !== "") log(`cannot remount the Docker Engine API socket: ${said}`, "warning");
       dead = await findDeadMounts(sockets);
     }
-    if (count > dead.length) log(`remounted the Docker Engine API socket in containers: ${count - dead.length}`);
+    if (count > dead.length)
+      log(
+        `remounted the Docker Engine API socket in running containers, so they can use the socket again; mounts renewed: ${count - dead.length}`,
+      );
     if (dead.length === 0) return;
     const pids = [...new Set(dead.map(({ pid }) => pid))].slice(0, MAX_NAMED).join(", ");
     log(
-      `a container still mounts the Docker Engine API socket of an earlier tswarmd; restart the container of process ${pids}`,
+      `a container still mounts the Docker Engine API socket of an earlier tswarmd, so the container's calls to the API fail; restart the container of process ${pids}`,
       "warning",
     );
   } catch (error) {

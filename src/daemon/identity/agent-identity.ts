@@ -155,7 +155,7 @@ export class AgentIdentity {
       if (!(error instanceof CertificateFilesError)) throw error;
       // The certificate was signed by a root that is no longer trusted, so the node needs another one.
       this.#options.log(
-        `the cluster's root CA certificates have changed: ${error.message}; this node is requesting a new certificate by itself`,
+        `this node needs a new certificate, because the cluster's root CA certificates have changed: ${error.message}; the node is requesting the new certificate automatically`,
         "warning",
       );
       void this.#renewer.renewNow();

@@ -178,7 +178,7 @@ async function joinSwarmKit(
   );
   if (answer.status?.state !== Issuance.ISSUED || !answer.certificate) {
     throw unavailable(
-      `the manager at ${address} did not issue a certificate: ${answer.status?.err || "no reason given"}`,
+      `the manager at ${address} did not issue a certificate: ${answer.status?.err || "no reason given"}; this node cannot join without a certificate; check the log of tswarmd on that manager, then join again`,
     );
   }
   const certificatePem = answer.certificate.certificate.toString();

@@ -92,9 +92,14 @@ async function serve(
 export async function removeStale(path: string): Promise<void> {
   const stat = lstatSync(path, { throwIfNoEntry: false });
   if (!stat) return;
-  if (!stat.isSocket()) throw new LocalServerError(`cannot create the socket ${path}: a file exists at that path`);
+  if (!stat.isSocket())
+    throw new LocalServerError(
+      `cannot create the socket ${path}: a file exists at that path; the file is not a socket, so tswarmd does not replace it; move the file away, or choose another path`,
+    );
   if (await isServed(path))
-    throw new LocalServerError(`cannot listen on the socket ${path}: in use by another tswarmd`);
+    throw new LocalServerError(
+      `cannot listen on the socket ${path}: in use by another tswarmd; stop that tswarmd first, or choose another path`,
+    );
   unlinkSync(path);
 }
 

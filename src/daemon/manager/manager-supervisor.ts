@@ -128,7 +128,9 @@ export class ManagerSupervisor implements ManagerRunner {
       if (end.signal.aborted) return;
       if (exit.removed) {
         end.abort();
-        log("this node was removed from the cluster's managers; its tasks keep running");
+        log(
+          "this node is no longer a manager, because it was removed from the cluster's managers; the node's tasks keep running",
+        );
         onRemoved();
         return;
       }

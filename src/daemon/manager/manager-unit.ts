@@ -166,7 +166,9 @@ export class ManagerUnit implements ManagerRunner {
       isServing = isNow;
       if (found === "away" && !existsSync(join(folder, ENABLED_FILE)) && !end.signal.aborted) {
         end.abort();
-        log("this node was removed from the cluster's managers; its tasks keep running");
+        log(
+          "this node is no longer a manager, because it was removed from the cluster's managers; the node's tasks keep running",
+        );
         onRemoved();
         return;
       }

@@ -38,7 +38,10 @@ export async function applySettings(client: ManagerClient, nodeId: string, reque
   } catch (error) {
     const { code, details } = error as { code?: number; details?: string };
     if (code === undefined) throw error;
-    throw new StatusError(code, `the new cluster was created, but a setting could not be changed: ${details}`);
+    throw new StatusError(
+      code,
+      `the new cluster was created, but a setting could not be changed: ${details}; do not create the cluster again; to apply your settings, use "tsctl update", or "tsctl node update" for the availability`,
+    );
   }
 }
 

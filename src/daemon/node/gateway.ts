@@ -138,7 +138,7 @@ function checkTasksFollow(agent: Agent, stateDir: string, subnet: string): void 
   const tasks = agent.network.tasks.filter(({ id }) => addresses[id]);
   if (tasks.length > gatewayCapacity(subnet)) {
     const room = `${subnet} has room for ${gatewayCapacity(subnet)} tasks`;
-    throw failedPrecondition(`${room}, and this node has ${tasks.length}; choose a larger subnet`);
+    throw failedPrecondition(`${room}, but this node has ${tasks.length} tasks; choose a larger subnet`);
   }
   const elsewhere = new Set(agent.tasks.list().flatMap((task) => (networkOfNode(task) ? task.id : [])));
   // The first kind owns its routes. The hostname of the second stands for its address on the bridge.
@@ -149,7 +149,7 @@ function checkTasksFollow(agent: Agent, stateDir: string, subnet: string): void 
   const names = bound.slice(0, MAX_NAMED).map(({ name }) => name);
   const more = bound.length > MAX_NAMED ? ` and ${bound.length - MAX_NAMED} more` : "";
   throw failedPrecondition(
-    `tasks with NET_ADMIN or without a network cannot move to another gateway subnet while they run; stop ${names.join(", ")}${more}, or drain this node`,
+    `the gateway subnet was not changed; tasks with NET_ADMIN or without a network cannot move to another gateway subnet while they run; stop ${names.join(", ")}${more}, or drain this node`,
   );
 }
 

@@ -64,7 +64,7 @@ export async function leaveManagers(node: ClusterNode, isForced: boolean, log: L
     const { code, details } = error as { code: number; details: string };
     if (!isForced) throw new StatusError(code, details);
     log(
-      `the other managers still list this node as a Raft member: ${details}; to remove this node there, run "tsctl node demote" and "tsctl node rm" on a manager`,
+      `this node is leaving by force, but could not be removed from the list of managers: ${details}; the other managers may still count this node toward their quorum; to remove this node, run "tsctl node demote" and "tsctl node rm" on another manager`,
     );
   }
 }

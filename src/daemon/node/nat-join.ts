@@ -26,7 +26,7 @@ export async function natSettings(settings: NodeSettings, outcome: JoinOutcome, 
   const chosen = await chooseSide(settings, outcome, token);
   if ((chosen.natAddress ?? settings.natAddress) && outcome.ingressEncryption === "ipsec") {
     throw failedPrecondition(
-      "this host is behind NAT, and the ingress network uses IPsec, which does not work through NAT; create the ingress network again with WireGuard, or connect the hosts by a VPN",
+      "this host cannot join, because it is behind NAT; the ingress network uses IPsec, which does not work through NAT; on a manager, remove the ingress network and create it again with WireGuard encryption, or connect the hosts by a VPN",
     );
   }
   return chosen;

@@ -363,7 +363,9 @@ export class ClusterNode {
       const { balancesIpv6 } = agent.facts;
       await agent.followLoadBalancer(choice);
       if (this.#isStopping) return;
-      log(`the cluster's load balancer is now ${choice}: this node uses ${agent.facts.loadBalancer}`);
+      log(
+        `the cluster's load balancer setting is now ${choice}; with that setting, this node uses ${agent.facts.loadBalancer}`,
+      );
       for (const line of driverProblems(agent.facts)) log(line, "warning");
       // The name server's answers depend on it.
       if (agent.facts.balancesIpv6 !== balancesIpv6) await this.#restartAgent();

@@ -81,7 +81,7 @@ function forcedStart(flags: StartFlags, { path, membership, hasManagerLog }: Sta
     throw new StartRefusedError("--force-new-cluster and --join-addr cannot be used together");
   if (!hasManagerLog || !membership)
     throw new StartRefusedError(
-      `--force-new-cluster needs a manager's state, but ${path} contains no Raft log; use the flag on a surviving manager`,
+      `--force-new-cluster needs a manager's state, but ${path} contains no Raft log of a manager; check --state-dir, or use --force-new-cluster on a host that was a manager and still has its state directory`,
     );
   return forceNewCluster(membership, flags.settings);
 }
@@ -105,7 +105,7 @@ function firstStart({ init, joinAddresses, joinTokenFile }: StartFlags, { path, 
 function nextStart(flags: StartFlags, { path, hasManagerLog }: StateFolder, known: Membership): ResumePlan {
   if (known.role === "manager" && hasManagerLog && !fits(flags.joinAddresses, known))
     throw new StartRefusedError(
-      `--join-addr: this node is already a manager (${path}), and ${flags.joinAddresses.join(", ")} is not a manager of its cluster; to join another cluster, start tswarmd without --join-addr, and run "tsctl leave" first`,
+      `--join-addr: this node is already a manager (${path}), and ${flags.joinAddresses.join(", ")} is not a manager of its cluster; to stay in the current cluster, remove --join-addr; to join the other cluster, start tswarmd without --join-addr, run "tsctl leave", then restart tswarmd with --join-addr`,
     );
   const joinAddresses = flags.joinAddresses.length > 0 ? flags.joinAddresses : known.joinAddresses;
   const membership = { ...known, joinAddresses, settings: { ...known.settings, ...flags.settings } };

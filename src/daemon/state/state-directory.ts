@@ -94,7 +94,9 @@ function lock(path: string, lockFile: string): number {
     const [pid = "", started = ""] = readFileSync(file, "utf8").trim().split(" ");
     if (!isFree || isFirstRelease(pid, started)) {
       closeSync(file);
-      throw new StateDirectoryBusyError(`another tswarmd (process ${pid}) is using the state directory ${path}`);
+      throw new StateDirectoryBusyError(
+        `another tswarmd (process ${pid}) is using the state directory ${path}; only one tswarmd can use the directory at a time, so stop the other one first`,
+      );
     }
     // The lock's last holder may have removed the file meanwhile.
     if (fstatSync(file).ino === statSync(lockFile, { throwIfNoEntry: false })?.ino) {

@@ -130,7 +130,10 @@ export function activationEffects(node: Node): Effects {
       "The node gets tasks again: those of global services, and those that wait for a node.",
       'Running tasks are not moved to the node. To move them, run "tsctl service rebalance SERVICE".',
     ],
-    warnings: node.status?.state === NodeState.READY ? [] : ["the node is not ready, and gets no task until it is"],
+    warnings:
+      node.status?.state === NodeState.READY
+        ? []
+        : ["the node is not ready, so it gets no tasks until it is ready again"],
   };
 }
 

@@ -70,7 +70,8 @@ export const LOGS_PART: FollowedPart = {
       // A deployment adds services, and the job of a migration.
       const added = isLast || round % ADDITION_INTERVALS !== 0 ? [] : idsOfStack().filter((id) => !known.has(id));
       for (const id of added) known.add(id);
-      if (added.length > 0 && ++additions > MAX_ADDITIONS) warn("reload the page to see the lines of the new services");
+      if (added.length > 0 && ++additions > MAX_ADDITIONS)
+        warn("services were added to the stack, and their logs are not shown; to see those logs, reload the page");
       else if (added.length > 0) {
         readLines(reading, { ...selector, serviceIds: added }).catch((error: Error) => warn(error.message));
       }

@@ -91,7 +91,7 @@ function newerCopyProblems(snapshot: ClusterSnapshot, recovery: Recovery | undef
       ...problemAbout(KIND, namedSubject("volume", name), "recovery"),
       severity: "error",
       affected: known(snapshot, recovery?.services.filter(({ volumes }) => volumes.includes(name)) ?? []),
-      summary: `its newest copy is on ${where}, but the recovered cluster has it on ${nodeName}`,
+      summary: `its newest copy is on ${where}, but the recovered cluster state still places the volume on ${nodeName}`,
       cause: `${where} reported that the volume was moved or restored to it after the time of the recovered state${doubt}${rivals.join("")}; until you choose a copy, no new task uses the volume, and it is not backed up${ifLost}`,
       command: awaited ? agentCommand(awaited) : (next ?? restore?.command ?? tsctl("volume inspect", name)),
     };

@@ -26,7 +26,10 @@ const MAX_NEIGHBOURS = 16;
 const MAX_TASKS_OF_NEIGHBOUR = 4;
 /** The limit on the services whose refused destinations are asked for. */
 const MAX_HISTORIES = 256;
-const OLDER = { problem: "a node or manager runs an earlier release of tswarm, which does not report connections" };
+const OLDER = {
+  problem:
+    "a node or manager runs an earlier release of tswarm, which does not report connections; to see connections, upgrade tswarm on all nodes",
+};
 
 export interface SampledTask {
   readonly task: Task;

@@ -97,7 +97,7 @@ function deadProxies(snapshot: ClusterSnapshot, nowMs: number): readonly Problem
   return proxyNodeProblems(snapshot, "node-down", nowMs).map((problem) => ({
     ...problem,
     severity: "warning",
-    summary: `${problem.summary}, so requests that are sent to it may fail`,
+    summary: `${problem.summary}, so requests that clients send to this node may fail`,
   }));
 }
 

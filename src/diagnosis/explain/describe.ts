@@ -100,7 +100,11 @@ function describeService(rules: RuleRunner, service: Service): Description {
   const { slots, isComplete } = diagnosis;
   // The managers do not know what runs of a service that is held.
   const { summary, problems } = isHeld(snapshot, id)
-    ? { summary: "it is held since the cluster was recovered, so the managers do not change its tasks", problems: [] }
+    ? {
+        summary:
+          "it is held since the cluster was recovered, so the managers do not change its tasks until you release the service",
+        problems: [],
+      }
     : diagnosis;
   const { byService, certificates } = routesOf(snapshot);
   const routes = byService.get(id) ?? [];

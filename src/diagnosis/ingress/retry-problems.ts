@@ -30,7 +30,7 @@ export function retryProblem({ snapshot, service }: ServiceCase): Problem | unde
     key: `ingress/retry/${service.id}`,
     subject: serviceSubject(service),
     severity: "warning",
-    summary: `${lost} of its requests were lost in the last hour`,
+    summary: `${lost} requests to this service failed without an answer in the last hour`,
     cause: `its server closed a reused connection before any answer; let the server keep idle connections for 5 s or more, or have the HTTPS proxy repeat GET and HEAD requests with the label ${label}`,
     command: updateService(serviceName(service), "--label-add", label),
   };

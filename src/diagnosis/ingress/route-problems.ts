@@ -134,7 +134,7 @@ function unmetClaims({ snapshot, service }: ServiceCase, own: readonly HttpRoute
     summary:
       own.length === 0
         ? "none of its routes is served"
-        : "some of the routes in its labels are not served, or not as written",
+        : "some of the routes in its labels are not served, or are served differently than the labels say",
     cause: `${readable(snapshot, first.text)}${more.length > 0 ? ` (and ${more.length} more)` : ""}${remedy}`,
     command: LIST_INGRESS,
   };

@@ -16,7 +16,7 @@ export function handoverProblem({ snapshot, service }: ServiceCase): Problem | u
   return {
     ...problemAbout("handover-unfinished", serviceSubject(service), "handover"),
     severity: "warning",
-    summary: "it was stopped to be replaced by another service, but that deployment has not finished",
+    summary: "a deployment stopped this service to replace it with another service, and has not finished",
     cause: [advice, ...wayBackNotes(wayBack)].join("; "),
     command: tsctl(wayBack?.services.length ? "stack rollback" : "stack history", stack),
     sinceMs: timestampMs(service.meta?.updatedAt),

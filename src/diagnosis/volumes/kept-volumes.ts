@@ -44,7 +44,7 @@ export function keptVolumeProblem({ snapshot, service, nowMs }: ServiceCase): Pr
   return {
     ...problemAbout("replica-started-empty", serviceSubject(service), "started-empty"),
     severity: "warning",
-    summary: `it has started without its earlier files in ${targets.join(", ")}`,
+    summary: `a new task has started without the files that earlier tasks kept in ${targets.join(", ")}`,
     cause: [
       "a VOLUME of its image is empty in each new task",
       ...texts,

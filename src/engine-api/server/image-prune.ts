@@ -47,7 +47,7 @@ async function neededTags(engine: EngineProxy, node: Connection): Promise<readon
     if (!(error instanceof ClientError)) throw error;
     throw new ApiError(
       503,
-      `no image was pruned; the images that services need cannot be determined: ${error.message}`,
+      `no image was pruned, because tswarm cannot find out which images the services still need: ${error.message}`,
     );
   }
 }
@@ -64,7 +64,7 @@ async function hold(engine: EngineProxy, image: string): Promise<string> {
     const reason = (error as Error).message;
     throw new ApiError(
       answer.status,
-      `no image was pruned, because ${image} could not be protected from the prune: ${reason}; ` +
+      `no image was pruned, because the prune could delete ${image}, which a service needs; the placeholder container that protects the image could not be created: ${reason}; ` +
         'to prune the images that no service needs, run "tsctl image prune"',
     );
   }

@@ -169,7 +169,10 @@ export class NodeCalls implements NodeCaller, StreamingCaller {
       const first = await caller.first();
       cancelTimeout();
       if (this.#stopReason) throw this.#stopReason;
-      if (!first) throw invalidArgument("the client ended its request before it named a node; try the command again");
+      if (!first)
+        throw invalidArgument(
+          "the request was not passed on to a node, because the client's connection ended too early; try the command again",
+        );
       const node = this.#nodeOf(method, first);
       this.#open.set(id, { ...node, caller, first });
       caller.onGone(() => this.#open.delete(id));
@@ -230,7 +233,7 @@ export class NodeCalls implements NodeCaller, StreamingCaller {
       stream.emit("error", statusOf(error, contextOf(stream).path, log));
     };
     const cancel = clock.after(ANSWER_TIMEOUT_MS, () =>
-      refuse(invalidArgument("the node did not say in time which request it is answering; try the command again")),
+      refuse(invalidArgument("the node began to answer, but sent nothing before the timeout; try the command again")),
     );
     stream.on("cancelled", cancel);
     stream.once("data", ({ part }: CallAnswer) => {

@@ -83,7 +83,7 @@ export class UnlockKeyWatcher {
         this.#log(wanted ? "Raft log keys encrypted with the unlock key" : "Raft log keys need no unlock key");
       } catch (error) {
         this.#log(
-          `cannot re-encrypt the Raft log keys: ${(error as Error).message}; retrying in ${RETRY_MS} ms`,
+          `cannot re-encrypt the Raft log keys: ${(error as Error).message}; the change of autolock or of the unlock key is not yet in effect on this manager, so keep the previous unlock key, if any; retrying in ${RETRY_MS} ms`,
           "warning",
         );
         this.#timer = setTimeout(() => this.#check(), RETRY_MS);

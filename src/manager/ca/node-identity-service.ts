@@ -112,7 +112,7 @@ export class NodeIdentityRpcs {
       const createdAt = node.meta?.createdAt;
       if (node.managerStatus || !createdAt || nowMs - timestampMs(createdAt) > WITHDRAWAL_PERIOD_MS) {
         throw failedPrecondition(
-          `node ${nodeId} cannot remove itself from the cluster, which only a node that is still joining may do; to remove the node, run "tsctl node rm ${nodeId}" on a manager`,
+          `node ${nodeId} is still listed in the cluster; a node can remove its own entry only shortly after joining, and only if it is not a manager; to remove the node, run "tsctl node rm ${nodeId}" on a manager`,
         );
       }
       revokeNode(tx, node, nowMs);

@@ -98,7 +98,10 @@ export function atVersion<T extends { readonly meta: { readonly version: unknown
   object: T,
   version: { readonly index: number } | undefined,
 ): T {
-  if (!version) throw invalidArgument("invalid argument: the version of the object to update is missing");
+  if (!version)
+    throw invalidArgument(
+      "invalid argument: the version of the object to update is missing; read the object first, and send its current version with the update",
+    );
   return { ...object, meta: { ...object.meta, version } };
 }
 

@@ -73,7 +73,7 @@ export function admitNetwork(asked: NetworkSpec, read: StoreReader, selfId = "")
   if (setting === "pending" && leavesEncryptionOpen(asked.driverConfig?.options)) {
     throw failedPrecondition(
       'cannot create the network, because "tsctl setup" has not finished; ' +
-        'whether networks are encrypted is not decided yet; repeat your "tsctl setup" command',
+        'the setup has yet to decide whether new networks are encrypted; repeat your "tsctl setup" command',
     );
   }
   const spec = withEgressMark(withDefaultEncryption(asked, setting), cluster);

@@ -119,7 +119,8 @@ async function removeNode(context: ControlContext, { nodeId, force }: RemoveNode
       if (node.spec?.desiredRole === NodeRole.WORKER)
         throw failedPrecondition(
           `node ${nodeId} was demoted, but is still a member of the raft cluster; ` +
-            "more than half of the managers must be reachable to remove the node",
+            "the demotion can finish only while more than half of the managers are reachable; " +
+            'to check the managers, run "tsctl node ls", then repeat the removal',
         );
       throw failedPrecondition(
         `node ${nodeId} is a cluster manager and is a member of the raft cluster. It must be demoted to worker before removal`,

@@ -78,7 +78,7 @@ function checkObjectsExist(read: StoreReader, { number, spec }: KeptRevision): v
   if (gone.length === 0) return;
   throw failedPrecondition(
     `cannot roll back service ${spec.annotations?.name} to revision ${number}; ` +
-      `its ${[...new Set(gone)].join(", ")} ${gone.length > 1 ? "were" : "was"} removed since; ` +
+      `that revision needs ${[...new Set(gone)].join(", ")}, which ${gone.length > 1 ? "were" : "was"} removed; ` +
       "choose another revision, or update the service",
   );
 }

@@ -38,7 +38,10 @@ export function attachedRoutes(backends: Backends, networks: AttachedNetworks): 
     const ofEngine = requested.networks.flatMap(({ target }, at) => (found[at] ? [] : target));
     const exclusive = ofEngine.find((name) => EXCLUSIVE_MODE.test(name));
     if (exclusive)
-      throw new ApiError(400, `a container on network ${exclusive} cannot be on ${known[0]!.name} as well`);
+      throw new ApiError(
+        400,
+        `a container on network ${exclusive} cannot be on ${known[0]!.name} as well; the network mode ${exclusive} excludes all other networks, so remove one of the two`,
+      );
     const created = replyOf(await passOn(engine, call, createForRuntime(body, ofEngine))).body as Created;
     try {
       const ofCluster = requested.networks.flatMap((one, at) =>

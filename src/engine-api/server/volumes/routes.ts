@@ -156,7 +156,10 @@ class GuardedVolumes {
       );
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
-      throw new ApiError(503, `${refusal}; the volumes that services need cannot be determined: ${error.message}`);
+      throw new ApiError(
+        503,
+        `${refusal}, because tswarm cannot find out which volumes the services still need: ${error.message}`,
+      );
     }
   }
 
@@ -168,7 +171,9 @@ class GuardedVolumes {
       await this.node().call(LocalVolumeNeedsService.forgetCopies, { names, ...(isPruned && { isPruned }) });
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
-      this.log(`Engine API: failed to report removed volumes to the cluster: ${error.message}`);
+      this.log(
+        `Engine API: volumes were removed, but the cluster could not be told: ${error.message}; tasks that use those volumes will report them as missing instead of starting with empty volumes; to check the volumes, run "tsctl volume ls"`,
+      );
     }
   }
 

@@ -135,7 +135,10 @@ async function startRotation(change: RootChange, next: NewRoot, present: readonl
         : await authorities.crossSign({ certificatePem, keyPem: keyPem! }, present, presentPem);
   } catch (error) {
     const { message } = error as Error;
-    log(`cannot cross-sign the new root with the current one: ${message}`, "warning");
+    log(
+      `the root CA rotation was not started; cannot cross-sign the new root certificate with the current root CA: ${message}`,
+      "warning",
+    );
     throw internal(`unable to generate a cross-signed certificate for root rotation: ${message}`);
   }
   const rootRotation = {

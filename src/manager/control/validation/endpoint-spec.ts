@@ -79,7 +79,7 @@ export function checkEndpoint(endpoint: EndpointSpec | undefined, reserved: read
     const own = reserved.find((one) => one.port === port.publishedPort && one.protocol === port.protocol);
     if (own) {
       throw invalidArgument(
-        `port ${key} is used by the cluster itself (${own.use}); to publish this port would disconnect nodes; ` +
+        `port ${key} is used by the cluster itself (${own.use}); publishing this port would disconnect nodes; ` +
           "publish another port",
       );
     }
