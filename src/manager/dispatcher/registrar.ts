@@ -235,7 +235,10 @@ export class Registrar {
     const forget = this.#cloned.get(nodeId);
     if (forget) forget();
     else
-      log(`node ${nodeId} is at ${first.address}: rejected a machine at ${address} with the same identity`, "warning");
+      log(
+        `rejected a machine at ${address} with the same identity as node ${nodeId}, which is at ${first.address}; if the rejected machine is a clone, run "tsctl leave --force" on the clone, then join it again`,
+        "warning",
+      );
     this.#cloned.set(
       nodeId,
       clock.after(CLONE_REPORT_MS, () => {

@@ -20,7 +20,11 @@ const CASES: readonly (readonly [string, Partial<BackupRequest>, string | RegExp
   ["the newest by default", {}, "bb000003"],
   ["the newest up to a time", { at: at(199) }, "aa000001"],
   ["the one whose time is given as it is listed", { at: at(100) }, "aa000001"],
-  ["none before the first", { at: at(99) }, /no backup up to 1970-01-01T00:01:39Z: the oldest is of .*:01:40Z$/],
+  [
+    "none before the first",
+    { at: at(99) },
+    /no backup from 1970-01-01T00:01:39Z or earlier; .* the oldest backup is from .*:01:40Z$/,
+  ],
   ["one by the start of its id", { snapshotId: "b" }, "bb000003"],
   ["one by restic's long id", { snapshotId: "aa000001ffff" }, "aa000001"],
   ["none by an unknown id", { snapshotId: "c" }, /has no backup c: "tsctl backup ls data" lists them/],

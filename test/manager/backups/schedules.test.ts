@@ -147,7 +147,7 @@ test("labels that name no target show as a problem until it exists", async (t) =
   await world.pass(24 * HOUR_MS);
   t.like(world.status(), { problem: "", run: { phase: Phase.DONE, target: "far" } });
   await t.throwsAsync(world.backups.removeTarget({ name: "far", force: false }), {
-    message: /^volume data is backed up to far/,
+    message: /^cannot remove the backup target, because volume data is backed up to far/,
   });
 });
 

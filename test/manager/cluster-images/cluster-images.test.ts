@@ -257,7 +257,7 @@ test("an image stays while a name or a revision needs it", async (t) => {
   await bed.user.call(ClusterImagesService.remove, { name: "tswarm.internal/app" });
   await bed.until("the image of the name is removed", async () => (await counts()) === "11100");
   t.deepEqual(await bed.update(id, spec("web", "tswarm.internal/app"), ResolveImages.ALWAYS), [
-    `image tswarm.internal/app:latest was removed from the cluster, so the service keeps digest ${images[2]!.digest.slice(0, 19)}`,
+    `image tswarm.internal/app:latest was removed from the cluster, so the service keeps digest ${images[2]!.digest.slice(0, 19)}; to use the tag again, push the image again`,
   ]);
   await bed.user.call(ControlService.removeService, { serviceId: id });
   await bed.until("all is removed", async () => (await counts()) === "00000");

@@ -39,10 +39,13 @@ const BAD: readonly (readonly [NetworkSpec, string])[] = [
   ],
   [spec(true, { subnet: "fd00:1::/127" }), "ipam configuration: subnet fd00:1::/127 must be between /32 and /126"],
   [spec(true, { subnet: "fd00::/8" }), "ipam configuration: subnet fd00::/8 must be between /32 and /126"],
-  [spec(true, { subnet: "fe80::/64" }), "ipam configuration: subnet fe80::/64 cannot be used: fe80:: is in fe80::/10"],
+  [
+    spec(true, { subnet: "fe80::/64" }),
+    "ipam configuration: subnet fe80::/64 cannot be used: fe80:: is in fe80::/10, which is a reserved range; choose another subnet",
+  ],
   [
     spec(true, { subnet: "::ffff:0:0/96" }),
-    "ipam configuration: subnet ::ffff:0:0/96 cannot be used: ::ffff:0.0.0.0 is in ::/8",
+    "ipam configuration: subnet ::ffff:0:0/96 cannot be used: ::ffff:0.0.0.0 is in ::/8, which is a reserved range; choose another subnet",
   ],
   [
     spec(true, { subnet: "fd00:1::/64", gateway: "10.0.0.1" }),

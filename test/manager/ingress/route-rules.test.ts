@@ -326,6 +326,6 @@ test("trusted-proxies-only closes its route while no proxy is trusted, and the l
     ["shop.test"],
   );
   t.throws(() => store.view((read) => checkAgainstCluster(read, enabled(), "n1")), {
-    message: /shop.test admits only trusted proxies, and none would be left/,
+    message: /cannot remove the last trusted proxy, because a route of .*shop.test admits only trusted proxies/,
   });
 });

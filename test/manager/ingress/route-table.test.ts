@@ -133,7 +133,10 @@ test("of claims that an earlier release has stored, that of the older service co
       serviceId: "a",
       text: "the certificate setting for host a.test is ignored, because service z had the host first and sets none",
     },
-    { serviceId: "a", text: "route a.test/ is served by service z, which had the route first" },
+    {
+      serviceId: "a",
+      text: "route a.test/ is served by service z, which had the route first; this service gets no requests for the route; remove the route from one of the two services",
+    },
   ]);
 });
 

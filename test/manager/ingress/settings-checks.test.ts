@@ -49,7 +49,7 @@ const INVALID: readonly (readonly [Partial<IngressSettings>, RegExp])[] = [
   [{ trustedProxies: ["10.0.0.1\nacl x"] }, /is not an address/],
   [
     { trustedProxies: ["10.0.0.1/8"] },
-    /has host bits; write the address without a prefix length, or write 10.0.0.0\/8$/,
+    /is not the first address of its subnet; write the address without a prefix length, or write 10.0.0.0\/8$/,
   ],
   [{ trustedProxies: many(1001, "10.0.0.1") }, /the limit is 1000/],
   [dns({ provider: "" }), /^DNS-01 needs a provider/],

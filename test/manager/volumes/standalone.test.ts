@@ -22,7 +22,8 @@ const port = (publishedPort: number, address?: string): SpecDraft => ({
 const PER_SLOT = server({ source: "data{{.Task.Slot}}" });
 const REMOTE = server({ volumeOptions: { driverConfig: { options: { type: "nfs" } } } });
 const REFUSED = /^refused: container old on node b already runs PostgreSQL on volume data2/;
-const SHARED = /^container old on node b does not belong to a service, and can also write to volume data2$/;
+const SHARED =
+  /^container old on node b does not belong to a service, and can also write to volume data2; stop the container unless it is meant to share the data$/;
 const NOTHING = /^$/;
 
 const CASES: readonly (readonly [string, SpecDraft, RegExp, before?: SpecDraft])[] = [

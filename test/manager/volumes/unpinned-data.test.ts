@@ -47,7 +47,7 @@ for (const [what, wish, phase] of [
     const run = await world.start();
     t.is(run().phase, phase);
     t.is(
-      /task db\.1 .* anonymous volumes, because node b runs an older tswarm/.test(run().error),
+      /task db\.1 .* anonymous volumes; the older tswarm on node b cannot keep them/.test(run().error),
       phase === Phase.FAILED,
     );
     t.deepEqual(world.volumes.running("db"), before);

@@ -25,7 +25,7 @@ const MAX_PLANTED_SEEDS = 12;
 const PLAIN_ACTS = ["create", "update", "drain", "move"];
 
 test.serial(`${SEEDS} seeds: no write is lost, no volume has two writers, and nothing is left of a move`, async (t) => {
-  const unseen = new Set([/has moved from node/, /the move of volume .* has failed/, /expired: removing it/]);
+  const unseen = new Set([/has moved from node/, /the move of volume .* has failed/, /has expired; removing volume/]);
   // Any new message changes what a seed does, so further seeds follow until each of these has happened.
   for (let seed = 1; seed <= SEEDS || (unseen.size > 0 && seed <= MAX_PLANTED_SEEDS); seed++) {
     const replay = `npm run sim -- --seed ${seed} --world volumes --steps ${FAULTS}`;

@@ -103,8 +103,8 @@ function checkLanNetwork(spec: NetworkSpec): void {
   if (encryptionOf(options)) throw invalidArgument(`a ${name} network cannot be encrypted`);
   if (spec.configFrom && hasOwnSettings(spec)) {
     throw invalidArgument(
-      `subnets, options and IPv6 come from the configuration ${spec.configFrom.value}; ` +
-        "leave them out of a network with --config-from",
+      `a network with --config-from cannot have its own subnets, options or IPv6 setting; these come from the configuration ${spec.configFrom.value}; ` +
+        "leave them out, or leave out --config-from",
     );
   }
 }
@@ -152,7 +152,9 @@ function checkIpam(config: IPAMConfig): IpFamily {
       throw invalidArgument(`ipam configuration: subnet ${config.subnet} does not contain ${what} ${text}`);
     }
     if (address.value === subnet.first || address.value === subnet.last) {
-      throw invalidArgument(`ipam configuration: ${what} ${text} is the first or last address of ${config.subnet}`);
+      throw invalidArgument(
+        `ipam configuration: ${what} ${text} is the first or last address of ${config.subnet}, which is reserved; choose another address in the subnet`,
+      );
     }
   }
   return subnet.family;
@@ -172,7 +174,9 @@ function readSubnet(text: string): IpRange {
   const unusable = UNUSABLE.find((other) => overlaps(parseRange(other)!, range));
   if (unusable) {
     const first = formatIp(range.family, range.first);
-    throw invalidArgument(`ipam configuration: subnet ${text} cannot be used: ${first} is in ${unusable}`);
+    throw invalidArgument(
+      `ipam configuration: subnet ${text} cannot be used: ${first} is in ${unusable}, which is a reserved range; choose another subnet`,
+    );
   }
   return range;
 }

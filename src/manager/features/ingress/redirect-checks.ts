@@ -23,7 +23,7 @@ export function checkRedirects(
     const exact = matchOf(path) === "exact" ? "" : `, or set ${routeLabel(route.name, "path-match")}=exact`;
     throw invalidArgument(
       `label ${routeLabel(route.name, "redirect")}: the redirect would loop (${loop}); ` +
-        `give its target a route that does not lead back${exact}`,
+        `redirect to a URL that does not redirect back${exact}`,
     );
   }
 }
@@ -37,6 +37,6 @@ export function loopingRoutes(routes: readonly ProxyRoute[]): { serviceId: strin
   });
   return [...redirectLoops(sites)].map(([{ host, path, shares }, loop]) => ({
     serviceId: shares[0]!.serviceId,
-    text: `route ${host}${path} redirects in a loop (${loop}): give its target a route that does not lead back`,
+    text: `route ${host}${path} redirects in a loop (${loop}); redirect to a URL that does not redirect back`,
   }));
 }

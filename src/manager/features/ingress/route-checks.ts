@@ -157,7 +157,7 @@ function checkSources(
     const present = rivals.filter(({ routing }) => routing.hosts.includes(host)).map(({ service }) => service);
     if (present.length === 0 || present.some((service) => sourceOf(service.spec) === wanted)) continue;
     throw invalidArgument(
-      `host ${host} has the certificate ${sourceOf(present[0]!.spec)} in service ${serviceName(present[0]!)}, not ${wanted}; ` +
+      `host ${host} has the certificate ${sourceOf(present[0]!.spec)} in service ${serviceName(present[0]!)}, but this service asks for ${wanted}; services that share a host must use the same certificate; ` +
         `give both services the same ${HTTP_CERTIFICATE_LABEL}`,
     );
   }

@@ -185,7 +185,7 @@ function passwordFileOf(read: StoreReader, name: string, stack: string | undefin
   const text = Buffer.from(data).toString();
   const problem =
     driver?.name || templating?.name
-      ? "the HTTPS proxy cannot use a secret that has a driver or is a template"
+      ? "the HTTPS proxy cannot use a secret that has a driver or is a template; use a plain secret, created without a secret driver or --template-driver"
       : passwordFileProblem(text);
   if (problem) throw new Closed(`secret ${annotations?.name}: ${problem}`);
   return { secretId: secret.id, text };

@@ -57,7 +57,7 @@ export function refuseReplacedSecret(read: StoreReader, name: string): void {
   const newest = newestOf(read, name)?.spec?.annotations?.name ?? name;
   if (newest === name || !read.all("service").some(({ spec }) => routeSecrets(read, spec).includes(newest))) return;
   throw failedPrecondition(
-    `secret ${name} was replaced by ${newest}, which routes use now; new content for secret ${name} would have no effect; ` +
-      `deploy with tsctl, or remove secret ${name} and deploy again`,
+    `cannot update secret ${name}, because the HTTPS proxy would ignore the new content; in an earlier deployment, secret ${name} was replaced by ${newest}, which routes use now; ` +
+      `to change the content, deploy with tsctl instead of docker, or remove secret ${name} and deploy again`,
   );
 }

@@ -200,7 +200,7 @@ function sharesOf(name: string, queue: readonly Claimant[], unmet: UnmetClaim[])
   const served = queue.filter((one) => one === holder || (hasWeight(holder) && hasWeight(one)));
   tell(
     queue.filter((one) => !served.includes(one)),
-    `route ${name} is served by service ${nameOf(holder)}, which had the route first`,
+    `route ${name} is served by service ${nameOf(holder)}, which had the route first; this service gets no requests for the route; remove the route from one of the two services`,
   );
   if (served.every(({ route }) => route.weight === 0))
     tell(served, `route ${name} sends no requests to any task, because all of its services have the weight 0`);

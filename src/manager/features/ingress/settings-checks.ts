@@ -125,7 +125,7 @@ function checkNoneNeedsTrust(read: StoreReader): void {
   const route = routeTable(read).routes.find(({ shares }) => shares.some(({ rules }) => rules?.needsTrustedProxy));
   if (!route) return;
   throw failedPrecondition(
-    `a route of ${route.host} admits only trusted proxies, and none would be left; ` +
+    `cannot remove the last trusted proxy, because a route of ${route.host} admits only trusted proxies; ` +
       "keep a trusted proxy, or remove trusted-proxies-only from the route first",
   );
 }
@@ -171,7 +171,9 @@ function checkedRoots(text: string): string {
     try {
       return new X509Certificate(block).toString();
     } catch {
-      throw invalidArgument(`certificate ${index + 1} of the ACME roots is damaged`);
+      throw invalidArgument(
+        `certificate ${index + 1} of the ACME roots is damaged; give --acme-roots a file with valid certificates in PEM`,
+      );
     }
   });
   return certificates.join("");
@@ -190,7 +192,7 @@ function checkedPrefix(what: string, text: string): string {
   if (!range) throw invalidArgument(`${what} ${quoted(text)} is not an address, or a prefix such as 10.1.0.0/16`);
   if (range.first !== parseAddress(text)?.value) {
     throw invalidArgument(
-      `${what} ${text} has host bits; write the address without a prefix length, or write ${formatRange(range)}`,
+      `${what} ${text} is not the first address of its subnet; write the address without a prefix length, or write ${formatRange(range)}`,
     );
   }
   return range.first === range.last ? formatIp(range.family, range.first) : formatRange(range);

@@ -38,8 +38,8 @@ export function refuseOldFiles(read: StoreReader, { keptNames, changesSecrets }:
 
 function oldFiles({ name }: HeldService): StatusError {
   return failedPrecondition(
-    `these files are older than the running version of service ${name}; ` +
-      "the cluster was recovered with those older settings, so tswarm leaves the service's tasks unchanged until you decide; to keep the running version, deploy your newest files; " +
+    `the files that you are deploying are older than the running version of service ${name}; ` +
+      "the files match the settings that the cluster was recovered with, but the service was updated after those settings were saved; its tasks stay unchanged until you choose a version; to keep the running version, deploy your newest files; " +
       `to go back to the recovered settings instead, run "${tsctl("recovery release", name)}"`,
   );
 }

@@ -34,5 +34,8 @@ function checkAllowance({ spec, stored }: ServiceWrite, read: StoreReader): void
   if (given === undefined || given === allowedIn(stored?.spec?.annotations)) return;
   const id = rehearsalId(read);
   if (id === undefined) throw invalidArgument(`label ${ALLOW_LABEL}: this cluster is not a rehearsal`);
-  if (given !== id) throw invalidArgument(`label ${ALLOW_LABEL}: the value must be the ID of this rehearsal, ${id}`);
+  if (given !== id)
+    throw invalidArgument(
+      `label ${ALLOW_LABEL}: the value must be the ID of this rehearsal, ${id}; this cluster is a trial copy made by "tswarmd restore --rehearsal"; to allow the service here, set ${ALLOW_LABEL}=${id}`,
+    );
 }

@@ -155,7 +155,10 @@ function removeName(tx: RecordWriter, name: string): void {
   // Only the images of steps are stored without a digest.
   const isThisName = (one: string) => !clusterDigest(one) && storedName(one) === name;
   const user = tx.all("service").find(({ spec }) => referencesOf(spec).some(isThisName));
-  if (user) throw failedPrecondition(`image ${name} is in use by a pre-start step of service ${serviceName(user)}`);
+  if (user)
+    throw failedPrecondition(
+      `image ${name} is in use by a pre-start step of service ${serviceName(user)}; to remove the image, first change that step or remove the service`,
+    );
   NAMES.remove(tx, name);
   if (!image.isPrepared) IMAGES.put(tx, { ...image, keptUntil: undefined });
 }

@@ -156,7 +156,9 @@ export class ImageResolver {
     const { record } = unasked(lookUp);
     return {
       record,
-      warning: record && `image ${tag} was removed from the cluster, so the service keeps ${recordText(record)}`,
+      warning:
+        record &&
+        `image ${tag} was removed from the cluster, so the service keeps ${recordText(record)}; to use the tag again, push the image again`,
     };
   }
 

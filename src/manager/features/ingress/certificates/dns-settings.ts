@@ -98,7 +98,7 @@ export function checkDnsSecret(read: StoreReader, { provider, secret }: DnsSetti
   const { service } = serviceGiven(read, [secret], (spec) => secretsOfTask(read, spec?.task)) ?? {};
   if (service === undefined) return;
   throw failedPrecondition(
-    `secret ${secret} has been given to service ${service}; only managers may have the DNS provider's secret; ` +
+    `cannot use secret ${secret} for the DNS provider, because the secret has been given to service ${service}; the DNS provider's credentials must stay on the managers; ` +
       "create a separate secret for the DNS provider",
   );
 }

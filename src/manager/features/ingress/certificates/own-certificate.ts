@@ -84,7 +84,10 @@ function readingOf(data: Buffer): Reading {
   } catch (error) {
     if (error instanceof CertificateError) return error;
     // OpenSSL reads parts of a certificate only when they are used. One secret must not keep the other hosts from being served.
-    return new CertificateError("malformed", "the certificate or the key is damaged: copy them again");
+    return new CertificateError(
+      "malformed",
+      "the certificate or the key is damaged; create a new secret from the original certificate and key files",
+    );
   }
 }
 

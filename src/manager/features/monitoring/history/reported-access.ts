@@ -43,7 +43,7 @@ function eventsOf(access: RecordAccessRequest["access"], read: StoreReader): rea
   const message = access && KEYS.get(access.value);
   if (!message)
     throw invalidArgument(
-      "invalid argument: the access to record in the event log is of an unknown kind; check that tsctl is not newer than the managers",
+      "invalid argument: the managers cannot record this command in the event log, because they do not recognize its kind of access; this tsctl may be newer than the managers; use a tsctl of the same version as the managers",
     );
   const id = read.all("cluster")[0]!.id;
   return [{ type: "cluster", id, action: "read", attributes: { key: access.value }, message }];

@@ -22,7 +22,7 @@ export function checkPublishAddresses({ spec, stored: service }: ServiceWrite, r
   const local = localNetworks(spec, read);
   if (local.length > 0 && !(isKnown && isDeepStrictEqual(local, localNetworks(stored, read)))) {
     throw invalidArgument(
-      `label ${PUBLISH_LABEL}: ports on network ${local[0]} cannot be limited to an address; leave out the network`,
+      `label ${PUBLISH_LABEL}: ports on network ${local[0]} cannot be limited to an address, because tswarm does not open the ports on that network itself; leave out the network or the label`,
     );
   }
 }

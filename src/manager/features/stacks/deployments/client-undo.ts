@@ -21,7 +21,7 @@ export const CLIENT_UNDO: AdmissionStep = {
     const seen = undoneTo(write);
     if (!seen || isSchemaMigration(read, write, seen) || versionToRestore(seen, stored!) === seen) return;
     throw failedPrecondition(
-      `cannot roll back service ${serviceName(stored!)}, because its version before this deployment had not converged either; deploy a file that works; or, with a tsctl as new as the cluster, run "tsctl stack rollback ${stackOf(stored!)}"`,
+      `cannot roll back service ${serviceName(stored!)}, because the version before this deployment had not started successfully either; correct the stack file and deploy again; to go back to an earlier release instead, upgrade tsctl to the version of the cluster and run "tsctl stack rollback ${stackOf(stored!)}"`,
     );
   },
   // An old schema migration must not run again. It is skipped, since a refusal would end the whole undo.

@@ -65,7 +65,7 @@ function checkName(name: string): void {
 function checkValue(name: string, value: string): void {
   if (choosesProject(name)) {
     throw invalidArgument(
-      `${name} cannot be stored, because it selects the project, its files or the cluster; keep the variable in .env or in the shell`,
+      `${name} cannot be stored in the cluster; this variable selects the project, its files or the cluster, so tsctl needs it before it can read stored variables; keep the variable in .env or in the shell`,
     );
   }
   if (value.includes("\0")) throw invalidArgument(`the value of ${name} has a null byte; use a secret for binary data`);

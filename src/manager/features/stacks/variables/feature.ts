@@ -63,7 +63,9 @@ function variablesService(context: FeatureContext) {
           throw invalidArgument("invalid argument: the project's name is not valid");
         if (Object.keys(request.values).length > 0) checkManagers(tx, nodeId, "project-variables", "storing variables");
         if (!VARIABLES.get(tx, request.project) && VARIABLES.all(tx).length >= MAX_PROJECTS) {
-          throw invalidArgument(`a cluster stores the variables of at most ${MAX_PROJECTS} projects`);
+          throw invalidArgument(
+            `cannot store variables for another project, because a cluster stores the variables of at most ${MAX_PROJECTS} projects; remove the variables of an unused project first`,
+          );
         }
         const before = storedOf(tx, request.project);
         const by = { author: authorText(cause?.author), time: timestampOf(store.clock.now()) };

@@ -30,7 +30,7 @@ export async function checkKeepsAnonymous(run: BackupRun, { store, caller }: Ste
   });
   if (!task) return;
   throw failedPrecondition(
-    `stopping task ${taskLabel(task)} would delete its anonymous volumes, because node ${nodeName} runs an older tswarm; ` +
-      `upgrade the node, or set the label ${BACKUP_LABEL.dump} or ${BACKUP_LABEL.live}`,
+    `the backup has to stop task ${taskLabel(task)}, which would delete its anonymous volumes; the older tswarm on node ${nodeName} cannot keep them; ` +
+      `upgrade the node, or set the label ${BACKUP_LABEL.dump} or ${BACKUP_LABEL.live} to back up without stopping the task`,
   );
 }

@@ -87,7 +87,7 @@ function checkCoverage(read: StoreReader, service: Service): void {
   );
   if (mounts.length > labelled.length) {
     throw invalidArgument(
-      `a volume with backup labels is anonymous, or has a different name on each node or task, ${only}`,
+      `a volume with backup labels is anonymous, or has a different name on each node or task; only named volumes that are pinned to a node are backed up; give the volume a fixed name, or remove its backup labels`,
     );
   }
   const covered = uses.filter((use) => whyNotCovered(use, service, read) === undefined);

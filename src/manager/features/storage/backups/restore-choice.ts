@@ -188,7 +188,9 @@ function byTime(request: BackupRequest, snapshots: readonly Snapshot[]): Snapsho
   const chosen = snapshots.findLast((one) => isUpTo(one, request));
   if (chosen) return chosen;
   const [wanted, oldest] = [at, snapshots[0]!.time].map((time) => utcText(timestampMs(time)));
-  throw notFound(`volume ${volume} has no backup up to ${wanted}: the oldest is of ${oldest}`);
+  throw notFound(
+    `volume ${volume} has no backup from ${wanted} or earlier; choose a later time; the oldest backup is from ${oldest}`,
+  );
 }
 
 function byId({ volume, snapshotId }: BackupRequest, snapshots: readonly Snapshot[]): Snapshot {

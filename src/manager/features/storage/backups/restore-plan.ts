@@ -179,7 +179,7 @@ function checkLostWith(nodeId: string, volume: string, pin: VolumePin | undefine
   if (!newerNodeId || !read.get("node", newerNodeId)) return;
   const other = nodeNameOf(read, newerNodeId);
   throw failedPrecondition(
-    `node ${other} has a newer copy of volume ${volume}; to use that copy, run "tsctl volume pin ${volume} --node ${other}"`,
+    `the backup is not restored, because node ${other} has a newer copy of volume ${volume}; to use that copy, run "tsctl volume pin ${volume} --node ${other}"`,
   );
 }
 
@@ -196,7 +196,7 @@ function checkPlain(volume: string, definitions: readonly VolumeDefinition[]): v
   const isPlain = (one: VolumeDefinition) => volumeKind(one) === "local" && Object.keys(one.options).length === 0;
   if (definitions.every(isPlain)) return;
   throw failedPrecondition(
-    `volume ${volume} is remote or per-node, or has driver options, so it cannot be restored in place; ` +
+    `volume ${volume} is remote (such as NFS), is separate on each node, or has driver options, so it cannot be restored in place; ` +
       "restore into a new volume with --as NAME, and copy the files from there",
   );
 }

@@ -119,7 +119,7 @@ export class RestoreRun {
     if (nowMs - this.awaited.sinceMs < SCHEMA_MIGRATION.limitMs) return SCHEMA_MIGRATION.pollMs;
     return this.#fail(
       restore,
-      `the migration of service ${service} still runs after an hour; restore again when the migration has ended`,
+      `the migration of service ${service} still runs after an hour; the restore was given up, so as not to interrupt that schema migration; restore again when the migration has ended`,
     );
   }
 

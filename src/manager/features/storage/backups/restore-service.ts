@@ -198,7 +198,9 @@ export class LeaderRestores extends OperationDriver<VolumeRestore, RestoreRun> {
     } catch (error) {
       throw error instanceof StatusError ? failedPrecondition(nodeError(restore.nodeName, error)) : error;
     }
-    throw failedPrecondition(`node ${restore.nodeName} does not report its volumes; check its Docker Engine`);
+    throw failedPrecondition(
+      `the restore cannot begin, because node ${restore.nodeName} does not report its volumes; check that the Docker Engine is running on that node, then try again`,
+    );
   }
 }
 

@@ -68,10 +68,12 @@ function checkVolumeNode(read: StoreReader, volume: string): void {
   if (pin?.nodeId) return;
   if (!pin || pin.copies.length === 0) throw notFound(`no such volume: ${volume}`);
   if (isRemoteOrPerNode(pin))
-    throw failedPrecondition(`volume ${volume} is remote or per-node, and only pinned volumes are backed up`);
+    throw failedPrecondition(
+      `volume ${volume} cannot be backed up, because it is remote (such as NFS) or separate on each node; only volumes that are pinned to one node are backed up`,
+    );
   if (!pin.isReleased) throw failedPrecondition(writeHold(undecidedReason(pin)));
   throw failedPrecondition(
-    `volume ${volume} was released, so no copy of it is in use; ` +
+    `cannot back up volume ${volume}, because it is not pinned to a node; the volume was released, so tswarm cannot tell which copy to back up; ` +
       `to choose a copy first, run "tsctl volume pin ${volume} --node NODE"`,
   );
 }

@@ -56,7 +56,7 @@ export function claimTarget(target: BackupTarget, others: string, takeOverMs: nu
     const warning =
       others === ""
         ? "--take-over had nothing to take over, because no backups of another cluster were found at the location"
-        : `${has}, which now belong to this cluster; make sure that no other cluster writes there any more`;
+        : `${has}; with --take-over, this cluster now treats those backups as its own; make sure that no other cluster still writes backups to this location`;
     return { target: { ...target, takeOverMs }, warnings: [warning] };
   }
   if (others === "" || target.isReadOnly) return { target, warnings: [] };

@@ -40,8 +40,8 @@ export function checkSecretsUnused(read: StoreReader, target: BackupTarget): voi
   const given = serviceGiven(read, secretsOf(target), (spec) => secretsOfService(read, spec));
   if (!given) return;
   throw failedPrecondition(
-    `secret ${given.secret} has been given to service ${given.service}; ` +
-      "only managers may have a target's secrets; create a separate secret for the target",
+    `cannot use secret ${given.secret} for a backup target, because the secret has been given to service ${given.service}; ` +
+      "services must not be able to read a target's secrets; create a separate secret for the target",
   );
 }
 

@@ -143,7 +143,7 @@ function checkKeysStayHere(targets: readonly BackupTarget[]): void {
   if (key === undefined) return;
   throw invalidArgument(
     `secret ${key} cannot be both a recovery key and a target's environment or file; ` +
-      "nodes receive the environment and the files, but must not get the recovery key",
+      "nodes receive the environment and the files, but must not get the recovery key; use a separate secret for the recovery key",
   );
 }
 
@@ -193,7 +193,7 @@ export function removeTarget(tx: Transaction, { name, force }: RemoveTargetReque
     const volume = naming ?? wantedSubjects(tx).find((one) => one.target === name && one.volume !== "")?.volume;
     if (volume)
       throw failedPrecondition(
-        `volume ${volume} is backed up to ${name}; change the volume's backup labels, or use --force`,
+        `cannot remove the backup target, because volume ${volume} is backed up to ${name}; change the volume's backup labels, or use --force`,
       );
   }
   for (const run of RUNS.all(tx).filter((one) => one.target === name && isRunning(one))) {

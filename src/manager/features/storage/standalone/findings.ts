@@ -107,7 +107,9 @@ function volumeFindings(volume: WrittenVolume, { node, containers }: Host): { re
     if (!isRival(volume, container)) {
       const isShared = container.isRunning && container.mounts.some((mount) => volume.names.includes(mount.volume));
       return isShared
-        ? { warning: `${who} does not belong to a service, and can also write to ${writtenText(volume)}` }
+        ? {
+            warning: `${who} does not belong to a service, and can also write to ${writtenText(volume)}; stop the container unless it is meant to share the data`,
+          }
         : {};
     }
     if (container.isRunning) return { refusal: rivalText(volume, container, where) };

@@ -163,7 +163,9 @@ export class MoveRun {
       try {
         if (await this.#isLost(name)) return EXPIRY_RETRY_MS;
         await caller.ask(VolumeAccessService.remove, { nodeId: move.fromNodeId, name: oldCopyName }, EXPIRY_RETRY_MS);
-        log(`volume ${oldCopyName} on node ${move.fromNodeName}, the old copy of ${name}, expired: removing it`);
+        log(
+          `the old copy that was kept after the move of volume ${name} has expired; removing volume ${oldCopyName} from node ${move.fromNodeName}`,
+        );
       } catch (error) {
         if (!(error instanceof StatusError)) throw error;
         if (error.code !== status.NOT_FOUND) return EXPIRY_RETRY_MS;

@@ -137,11 +137,13 @@ function movablePin(name: string, pin: VolumePin | undefined): VolumePin {
   if (pin?.nodeId) return pin;
   if (!pin || pin.copies.length === 0) throw notFound(`no such volume: ${name}`);
   if (isRemoteOrPerNode(pin)) {
-    throw failedPrecondition(`volume ${name} is remote or per-node, so there is nothing to move`);
+    throw failedPrecondition(
+      `volume ${name} is remote (such as NFS) or separate on each node; such a volume does not tie tasks to a node, so there is nothing to move`,
+    );
   }
   if (!pin.isReleased) throw failedPrecondition(writeHold(undecidedReason(pin)));
   throw failedPrecondition(
-    `volume ${name} was released, so no copy of it is in use; there are copies on ${copiesText(pin.copies)}; ` +
+    `cannot move volume ${name}, because it is not pinned to a node; the volume was released, so tswarm cannot tell which copy to move; there are copies on ${copiesText(pin.copies)}; ` +
       `to choose a copy first, run "tsctl volume pin ${name} --node NODE"`,
   );
 }
@@ -161,7 +163,7 @@ function checkSource({ name, nodeId, nodeName }: VolumePin, { names }: VolumeGro
   }
   if (names.length > MAX_VOLUMES) {
     throw failedPrecondition(
-      `cannot move volume ${name}; the other volumes of its tasks must move with it, and at most ${MAX_VOLUMES} can move together`,
+      `cannot move volume ${name}, because ${names.length} volumes would have to move together, and the limit is ${MAX_VOLUMES}; volumes that are used by the same task always move together`,
     );
   }
   if (MOVES.all(read).filter(isUnderWay).length >= MAX_MOVES) {
@@ -171,7 +173,7 @@ function checkSource({ name, nodeId, nodeName }: VolumePin, { names }: VolumeGro
   if (node?.status?.state !== NodeState.READY) {
     throw failedPrecondition(
       `volume ${name} is on node ${nodeName}, which ${node ? "is not ready" : "was removed"}; ` +
-        "nothing can be copied from there",
+        `the volume cannot be moved, because its data cannot be read from that node; ${node ? "try again when the node is ready" : "restore the volume from a backup, if you have one"}`,
     );
   }
   if (isDockerNode(node.description)) {

@@ -53,9 +53,13 @@ export function pinTo(tx: Transaction, nodeId: string, change: PinChange): reado
     throw notFound(`${where} has no volume ${name}; to move the data there, ${how}`);
   }
   if (copy && copyKind(copy) !== CopyKind.LOCAL)
-    throw failedPrecondition(`volume ${name} on ${where} is remote or per-node, and is never pinned`);
+    throw failedPrecondition(
+      `volume ${name} on ${where} cannot be pinned, because it is remote (such as NFS) or separate on each node; tasks can use such a volume on any node`,
+    );
   if (isLeftByMove(tx, name, nodeId)) {
-    throw failedPrecondition(`the copy of volume ${name} on ${where} is left over from a move and is being cleaned up`);
+    throw failedPrecondition(
+      `cannot pin volume ${name} to ${where}, because the copy on that node is left over from a move and is being cleaned up; to bring the data to that node, use "tsctl volume move" when the cleanup has finished`,
+    );
   }
   const users = tiedUsers(tx, pin).filter((task) => task.nodeId !== nodeId);
   const warnings = giveUpUnreachable(tx, users, change);

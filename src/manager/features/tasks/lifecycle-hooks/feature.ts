@@ -59,7 +59,9 @@ function checkHooks({ spec, stored }: ServiceWrite): void {
     const where = `label ${HOOK_LABEL[key]}: `;
     const hooks = orInvalid(HookError, () => readHooks(text), where);
     if (!containerOf(spec.task) && hooks.some(({ privileged }) => privileged)) {
-      throw invalidArgument(`${where}privileged is for containers, and this service runs a process`);
+      throw invalidArgument(
+        `${where}a hook cannot be privileged, because this service runs a process instead of a container; remove "privileged" from the hook`,
+      );
     }
   }
 }

@@ -102,7 +102,10 @@ function oneOffRuntime(service: Service, mounts: readonly Mount[], skipsEntrypoi
   const refuse = (reason: string) => failedPrecondition(`service ${serviceName(service)} ${reason}`);
   if (workload.kind === "other") throw refuse("runs neither containers nor processes");
   // A network of its own would let it past the VPN or the firewall of that service.
-  if (ownerName(spec)) throw refuse(`runs in the network of service ${ownerName(spec)}: use "tsctl exec" instead`);
+  if (ownerName(spec))
+    throw refuse(
+      `runs in the network of service ${ownerName(spec)}, which a one-off task cannot share; to run a command in a running task, use "tsctl exec" instead`,
+    );
   const common = { mounts, hostname: "", stopSignal: "", healthcheck: HealthConfig.fromPartial({ test: ["NONE"] }) };
   if (workload.kind === "process") {
     return processRuntime({ ...workload.spec, ...common, command: WAIT, env: withoutLabelEntries(workload.spec.env) });
