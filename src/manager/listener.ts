@@ -75,7 +75,10 @@ const REASONS: Readonly<Record<string, string>> = {
 async function removeStaleSocket(path: string): Promise<void> {
   const stat = lstatSync(path, { throwIfNoEntry: false });
   if (!stat) return;
-  if (!stat.isSocket()) throw new ManagerStartError(`cannot create the control socket ${path}: a file exists there`);
+  if (!stat.isSocket())
+    throw new ManagerStartError(
+      `cannot create the control socket ${path}: a file exists there that is not a socket; move that file away, and start the manager again`,
+    );
   const isServed = await new Promise<boolean>((resolve) => {
     const socket = connect({ path }, () => {
       socket.destroy();

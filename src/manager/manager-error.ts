@@ -25,7 +25,7 @@ export function asStartError(error: unknown, folder: string): unknown {
   }
   if (error instanceof CertificateFilesError) {
     return new ManagerStartError(
-      `${error.message}. Remove that directory, and this manager will request a new certificate`,
+      `${error.message}. Remove the directory that holds this manager's certificate files, and this manager will request a new certificate`,
     );
   }
   if (error instanceof CertificateError) {

@@ -54,7 +54,9 @@ export async function issueTemporaryManager(
     ISSUE_TIMEOUT_MS,
   );
   if (status?.state !== Issuance.ISSUED || !certificate) {
-    throw new ClientError(`the cluster has issued no certificate: ${status?.err || "no reason given"}`);
+    throw new ClientError(
+      `the move needs a temporary manager, but the cluster has issued no certificate for that manager: ${status?.err || "no reason given"}`,
+    );
   }
   const certificatePem = certificate.certificate.toString();
   if (!isManagerCertificate(certificatePem)) {

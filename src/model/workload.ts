@@ -112,7 +112,10 @@ function decode(task: TaskSpec): Workload {
   // A payload without a type is taken to be of the type that the runtime needs.
   if (!payload || (payload.typeUrl !== "" && payload.typeUrl !== PROCESS_TYPE_URL)) {
     const found = payload?.typeUrl ?? "none";
-    return { ...other, problem: `the process runtime needs a payload of type ${PROCESS_TYPE_URL}, not ${found}` };
+    return {
+      ...other,
+      problem: `the process runtime needs a payload of type ${PROCESS_TYPE_URL}, not ${found}; the API client that wrote the service must set that type`,
+    };
   }
   try {
     const spec = ProcessSpec.decode(payload.value);

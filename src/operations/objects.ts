@@ -117,7 +117,10 @@ export async function findNode(connection: Connection, argument: string): Promis
 async function ownNode(connection: Connection): Promise<Node> {
   const nodeId = (await readManagerStatus(connection))?.nodeId;
   const [node] = nodeId ? await listNodes(connection, { idPrefixes: [nodeId] }) : [];
-  if (!node) throw new ClientError("the manager did not report its node ID; specify a node");
+  if (!node)
+    throw new ClientError(
+      'cannot tell which node is meant by "self", because the manager did not report its node ID; give the hostname or ID of the node instead',
+    );
   return node;
 }
 

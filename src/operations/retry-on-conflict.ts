@@ -34,7 +34,7 @@ export async function retryOnConflict<T, Result>(
       if (!isVersionConflict(error)) throw error;
       if (tries === MAX_TRIES) {
         throw new ClientError(
-          `${what} keeps being changed by other clients; the command gave up after ${MAX_TRIES} attempts`,
+          `${what} keeps being changed by other clients; the command gave up after ${MAX_TRIES} attempts; run it again when the other clients have finished`,
         );
       }
       const found = await change.reread();

@@ -33,7 +33,10 @@ export function cacheFolder({ XDG_CACHE_HOME: given = "", HOME }: NodeJS.Process
   if (isAbsolute(given)) return join(given, "tswarm/packages");
   // A user without an entry in the user database, as in many containers, has no home folder.
   const home = HOME || attempt(homedir);
-  if (!home) throw new ClientError("cannot locate a folder for the package; set HOME or XDG_CACHE_HOME");
+  if (!home)
+    throw new ClientError(
+      "cannot choose a cache folder for the tswarm package, because this user has no home folder; set HOME or XDG_CACHE_HOME",
+    );
   return join(home, ".cache/tswarm/packages");
 }
 

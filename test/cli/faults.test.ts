@@ -206,7 +206,7 @@ test("an update gives up after repeated version conflicts", async (t) => {
   t.is(outcome.status, 1);
   t.is(
     outcome.stderr,
-    "tsctl: service web keeps being changed by other clients; the command gave up after 10 attempts\n",
+    "tsctl: service web keeps being changed by other clients; the command gave up after 10 attempts; run it again when the other clients have finished\n",
   );
 });
 

@@ -293,7 +293,9 @@ export class LinkService {
     // A link that is still open must begin anew, so that its agent publishes all its rows again.
     this.#close(
       nodeId,
-      unavailable(`the leader closed the connection, because node ${nodeId} is marked down or runs Docker`),
+      unavailable(
+        `the leader closed the connection, because node ${nodeId} is marked down or runs Docker; if the node runs tswarm, its agent connects again by itself`,
+      ),
     );
   }
 

@@ -99,7 +99,10 @@ export class PathWatch {
       const name = (id: string) => nameOf(store.view((read) => read.get("node", id))) || id;
       const [first, ...others] = dead.get(nodeId)!;
       const witnesses = `${name(first!)}${others.length > 0 ? ` and ${others.length} more` : ""}`;
-      log(`node ${name(nodeId)} is down: its agent is silent, and it answers no probes from ${witnesses}`, "warning");
+      log(
+        `node ${name(nodeId)} is down: its agent is silent, and its host answers no probes from ${witnesses}; check that the host is running and connected to the network`,
+        "warning",
+      );
     }
     if (nowMs >= this.#notesDueMs) this.#updateNotes(nowMs);
     this.#isArmed = false;

@@ -152,7 +152,7 @@ export class RefusedGateways {
       this.#save().catch((error: Error) => {
         if (!this.#isStopped)
           this.#options.log(
-            `cannot store which down nodes have outdated access restrictions, will retry: ${error.message}`,
+            `cannot save the list of nodes that missed a change of access restrictions while they were down: ${error.message}; the next leader needs that list, so this manager tries again by itself`,
           );
         this.#saveSoon();
       });

@@ -148,7 +148,10 @@ function check(nodeId: string, messages: readonly LogMessage[]): void {
     if (data.length > MAX_LINE_BYTES) throw invalidArgument(`a line is longer than ${MAX_LINE_BYTES} bytes`);
     bytes += data.length + LINE_COST_BYTES;
   }
-  if (bytes > MAX_BATCH_BYTES) throw invalidArgument(`more than ${MAX_BATCH_BYTES} bytes of log lines in one batch`);
+  if (bytes > MAX_BATCH_BYTES)
+    throw invalidArgument(
+      `more than ${MAX_BATCH_BYTES} bytes of log lines in one batch came from node ${nodeId}; the manager refused the batch, so those lines are not shown`,
+    );
 }
 
 /** The approximate size of a line's ids and timestamp, which is counted so that a batch of empty lines is bounded too. */

@@ -127,7 +127,9 @@ export class Subscription {
   publisher(nodeId: string): Publisher {
     const lane = this.#lanes.get(nodeId);
     if (!lane || lane.state === "done" || lane.state === "missing")
-      throw notFound(`node ${nodeId} was not asked for the logs of subscription ${this.id}`);
+      throw notFound(
+        `log lines were refused, because the manager expects none from node ${nodeId} for the log request ${this.id}`,
+      );
     return this.#publishers.open(lane);
   }
 
@@ -232,7 +234,9 @@ export class Subscription {
   #markMissing(lane: NodeLogSource, reason: string): void {
     this.#publishers.end(
       lane,
-      notFound(`the manager no longer collects logs from node ${lane.nodeId} for this request`),
+      notFound(
+        `the manager no longer collects logs from node ${lane.nodeId} for this request; the reader may miss lines of that node, and can ask for the logs again`,
+      ),
     );
     lane.cut();
     lane.state = "missing";

@@ -160,7 +160,10 @@ export class ManagerCertificate {
 
   async #requestInitial(): Promise<NodeCertificate> {
     const { nodeId, issue, clock } = this.#options;
-    if (!issue) throw new ManagerStartError("this manager has no certificate and no CA to request one from");
+    if (!issue)
+      throw new ManagerStartError(
+        "this manager has no certificate and no CA to request one from; the manager cannot start until it creates a cluster or joins one",
+      );
     const { csrPem, keyPem } = makeCsr();
     let answer: CertificateAnswer;
     try {

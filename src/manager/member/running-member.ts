@@ -105,7 +105,11 @@ export class RunningMember {
     this.#terms = new Terms(
       () => new LeaderTerm({ ...options, ...context, external, isFirst: this.#leaderCount <= 1 }),
       options.clock,
-      (error) => log(`this manager is the leader, but its components failed to start: ${stackOf(error)}`, "warning"),
+      (error) =>
+        log(
+          `this manager is the leader, but cannot schedule tasks yet; it tries again every second; its components failed to start: ${stackOf(error)}`,
+          "warning",
+        ),
       () => this.#changed(),
     );
     const route = new LeaderRoute(raft, channelTo);
@@ -243,7 +247,10 @@ export class RunningMember {
     pendingRestore
       ?.forget()
       .catch((error: Error) =>
-        log(`cannot remove the file that marks this manager as restored from a backup: ${error.message}`, "warning"),
+        log(
+          `cannot remove the file that marks this manager as restored from a backup: ${error.message}; delete restore.json in the manager's state directory, or a later start may treat the whole cluster as restored`,
+          "warning",
+        ),
       );
   }
 

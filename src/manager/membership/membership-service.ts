@@ -101,7 +101,10 @@ export class MembershipService {
     return this.#options.store.update((tx) => {
       if (isRemoved(tx, nodeId)) throw permissionDenied(`node ${nodeId} was removed from the cluster`);
       const node = tx.get("node", nodeId);
-      if (!node) throw permissionDenied(`node ${nodeId} is not part of the cluster: it must join first`);
+      if (!node)
+        throw permissionDenied(
+          `node ${nodeId} is not part of the cluster, so it cannot become a manager; join its host to the cluster with "tsctl join" first`,
+        );
       if (node.spec?.desiredRole !== NodeRole.MANAGER) {
         throw permissionDenied(`node ${nodeId} has the worker role: promote it first`);
       }
@@ -157,6 +160,9 @@ export function peerAddress(asked: string, peer: string): string {
   if (!["", "0.0.0.0", "[::]", "::"].includes(host)) return asked;
   const [, from] = /^(?:ipv[46]:)?(.*):\d+$/.exec(peer) ?? [];
   const own = from?.replace(/^\[|\]$/g, "").replace(/^::ffff:/, "");
-  if (!own) throw invalidArgument(`invalid argument: cannot determine the source address of the manager at "${asked}"`);
+  if (!own)
+    throw invalidArgument(
+      `invalid argument: cannot determine the source address of the manager at "${asked}"; give the joining manager an explicit address with --advertise-addr`,
+    );
   return `${own.includes(":") ? `[${own}]` : own}:${port}`;
 }

@@ -127,7 +127,7 @@ function attachableNetwork(read: StoreReader, target: string): Network {
   if (!network.spec?.attachable) throw permissionDenied(`network ${target} not manually attachable`);
   if (isLanNetwork(network.spec))
     throw permissionDenied(
-      `a standalone container cannot join, because only services can be on the ${network.spec.driverConfig?.name} network ${target}`,
+      `a standalone container cannot join the ${network.spec.driverConfig?.name} network ${target}, because only services can use that kind of network; run the container as a service, or choose another network`,
     );
   return network;
 }

@@ -25,7 +25,7 @@ export function afterwardsFindings(service: Service): readonly Remark[] {
     return [
       refusal(
         subject,
-        `the service cannot move, because tswarm would close all its published ports; correct or remove the ${problem}`,
+        `the service cannot move, because one of its labels is invalid; with that label, tswarm would close all the service's published ports; correct or remove the ${problem}`,
       ),
     ];
   const [ofList] = ALLOW_LABELS.flatMap((label) => allowListOf(label, spec?.annotations?.labels)?.problem ?? []);
@@ -33,7 +33,7 @@ export function afterwardsFindings(service: Service): readonly Remark[] {
     return [
       refusal(
         subject,
-        `the service cannot move, because tswarm would treat an invalid allow list as one that allows no address; correct or remove the ${ofList}`,
+        `the service cannot move, because one of its labels holds an invalid allow list; under tswarm, an invalid list allows no address; correct or remove the ${ofList}`,
       ),
     ];
   const container = containerOf(spec?.task);

@@ -69,6 +69,9 @@ function ofPortOrder(service: Service): readonly Remark[] {
   const text =
     "Docker's leader will reorder the ports of the service; the ports may then refuse connections while tasks are replaced";
   return [
-    warning(`service ${serviceName(service)}`, `${text}; to avoid that, give each published port a number first`),
+    warning(
+      `service ${serviceName(service)}`,
+      `${text}; to avoid that, set the published port of each port explicitly before the move, instead of letting Docker choose one`,
+    ),
   ];
 }

@@ -54,7 +54,10 @@ export async function gatewayFindings(host: ThisHost): Promise<readonly Remark[]
       : [];
   } catch (error) {
     return [
-      warning(subject, `the subnet of the gateway bridge tswarm0 cannot be checked (${(error as Error).message})`),
+      warning(
+        subject,
+        `the subnet of the gateway bridge tswarm0 cannot be checked (${(error as Error).message}); this does not stop the move, but the subnet may overlap another network of the host`,
+      ),
     ];
   }
 }

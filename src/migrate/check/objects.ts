@@ -82,7 +82,9 @@ function ofStacks(services: readonly Service[]): readonly Remark[] {
 function ofNode(node: Node): readonly Remark[] {
   const os = node.description?.platform?.os || "linux";
   if (os === "linux") return [];
-  return [refusal(`host ${nodeName(node)}`, `it runs ${os}, and tswarm needs Linux; remove the host from the swarm`)];
+  return [
+    refusal(`host ${nodeName(node)}`, `the host runs ${os}, and tswarm needs Linux; remove the host from the swarm`),
+  ];
 }
 
 function ofNetwork(network: Network): readonly Remark[] {

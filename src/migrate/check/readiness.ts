@@ -100,7 +100,7 @@ function ofUpdate(service: Service, getsHold: boolean, goal: Side): readonly Rem
         : [
             warning(
               subject,
-              "the service's update is paused; the move drains the host, and the tasks that replace the drained ones may get the new version",
+              "the service's update is paused; the move drains the host, and the tasks that replace the drained ones may get the new version; to avoid that, finish the update or roll it back first",
             ),
           ];
     default:

@@ -92,7 +92,7 @@ function ofService(service: Service, survey: Survey, moving: Node | undefined, g
   if (tasksAtOnce(spec) === 0 && nodes.length !== 1) {
     return warning(
       subject,
-      "the service has no replicas, and it is not clear which host has its volumes; scale the service up only while no manager runs Docker, because Docker may start a task on an empty volume",
+      "the service is scaled to 0, so the move cannot tell which host has the service's volumes; a manager that runs Docker could start a task on another host, with an empty volume; do not scale the service up while any manager runs Docker",
     );
   }
   if (nodes.length <= 1) return undefined;

@@ -48,7 +48,9 @@ export function readBytes(path: string, maxBytes: number): Buffer | undefined {
   if (!stats) return undefined;
   if (!stats.isFile()) throw damaged(path, "it is not a regular file");
   if (stats.size > maxBytes)
-    throw new ClientError(`${path} is too large: the limit for this file is ${maxBytes >> 20} MiB`);
+    throw new ClientError(
+      `${path} is too large: the limit for this file is ${maxBytes >> 20} MiB; tswarm cannot read Docker's swarm state from this folder; if the swarm has another manager, try that manager's folder`,
+    );
   return ifPresent(path, (file) => readFileSync(file));
 }
 

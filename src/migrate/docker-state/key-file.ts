@@ -35,7 +35,9 @@ export function readCertificateFile(swarmFolder: string, name: string): string {
   const path = certificatePath(swarmFolder, name);
   const text = readText(path);
   if (text === undefined)
-    throw new ClientError(`${path} is missing, so the folder does not belong to a node of a swarm`);
+    throw new ClientError(
+      `${path} is missing; every node of a swarm has this file, so check that ${swarmFolder} is Docker's swarm folder (usually /var/lib/docker/swarm) and is complete`,
+    );
   return text;
 }
 

@@ -67,7 +67,9 @@ export function readLog(swarmFolder: string, snapshot: Position): SealedLog {
       }
       const { seed, records, crc, isTorn } = readSegment(bytes);
       if (previous && (previous.isTorn || previous.crc !== seed)) {
-        throw new SegmentError("the previous file of the Raft log is cut short, so this file does not continue it");
+        throw new SegmentError(
+          "records are missing before this file, because the previous file of the Raft log is cut short",
+        );
       }
       for (const record of records) replay.add(record);
       if (name === needed.at(-1) && isFull(records)) throw new SegmentError("the segment after it is missing");

@@ -65,7 +65,7 @@ export async function readDockerStore(swarmFolder: string, unlockKey?: string): 
       apply(plain);
     } catch (error) {
       throw new ClientError(
-        `${file}: cannot read ${what}, which a newer Docker may have written: ${(error as Error).message}`,
+        `${file}: cannot read ${what}, which a newer Docker may have written (${(error as Error).message}); check whether a newer release of tswarm supports this version of Docker`,
       );
     }
   };

@@ -113,6 +113,8 @@ function certify(
     return { csrPem, certificate: { certificatePem, keyPem, rootPem } };
   } catch (error) {
     if (!(error instanceof CertificateError)) throw error;
-    throw new ClientError(`the swarm's root CA cannot sign a valid certificate at this time: ${error.message}`);
+    throw new ClientError(
+      `the swarm's root CA cannot sign a valid certificate at this time: ${error.message}; check this host's clock; if the root CA has expired, run "docker swarm ca --rotate", and copy the folder again`,
+    );
   }
 }

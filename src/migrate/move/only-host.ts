@@ -106,7 +106,7 @@ export class OnlyHost implements MoveStrategy {
     const { store } = await checkDockerState(copy, key || undefined);
     if (store.isTorn)
       throw new ClientError(
-        "the copy of Docker's swarm state is incomplete, because Docker was writing its Raft log during the copy",
+        "the copy of Docker's swarm state is incomplete, because Docker was writing its Raft log during the copy; run the command again",
       );
     await makeFolder(secretFolder);
     replaceFileSync(join(secretFolder, "unlock-key"), key);

@@ -49,7 +49,7 @@ export function readSecurityOption(text: string, source: OptionSource): Security
     }
     case "systempaths":
       throw source.error(
-        `"${text}": use systempaths=unconfined in a Compose file, or the container label ${SYSTEM_PATHS_LABEL}=unconfined`,
+        `"${text}" cannot be set here; use systempaths=unconfined in a Compose file, or the container label ${SYSTEM_PATHS_LABEL}=unconfined`,
       );
     case "label":
       if (isDefault) return (before) => ({ ...before, selinuxContext: undefined });

@@ -23,7 +23,7 @@ export function progressOf(view: ServiceView): Progress {
   // An update takes a task that ends soon for a failure, and pauses; when all tasks have completed, nothing is left to be done.
   const isAllDone = (rest.wanted ?? 0) === 0 && rest.stopping === 0;
   const outcome = isAllDone ? { converged: true, failure: undefined } : {};
-  const warning = `service ${serviceName(view.service)} has exited with status 0 and is not restarted, though it has a port or a route, which nothing serves now`;
+  const warning = `service ${serviceName(view.service)} has exited with status 0 and is not restarted; the task that exited no longer answers on the service's published port or route; to see why it exited, run "tsctl service logs ${serviceName(view.service)}"`;
   return {
     ...rest,
     completed: done.length,

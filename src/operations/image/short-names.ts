@@ -47,7 +47,9 @@ export async function findByNames(connection: Connection, texts: readonly string
 /** Explains the failure of a call about the cluster's images that an older version does not know. @throws the error or its explanation */
 export function explainOlderLeader(error: unknown): never {
   if (!hasStatus(error, Status.UNIMPLEMENTED)) throw error;
-  throw new ClientError('the managers run an earlier release, which keeps no images; run "tsctl upgrade" first');
+  throw new ClientError(
+    'the managers run an earlier release of tswarm, which cannot store images in the cluster; run "tsctl upgrade" first',
+  );
 }
 
 /**

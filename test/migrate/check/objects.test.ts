@@ -23,7 +23,7 @@ const PRIVILEGED = { container: { labels: { "com.tswarm.privileged": "true" } } 
 const CASES: readonly (readonly [string, Survey, RegExp])[] = [
   ["an ordinary service", withService({ mounts: [volume("data")], task: { networks: [{ target: "shop" }] } }), /^$/],
   ["FIPS", withObjects({ cluster: Cluster.fromPartial({ fips: true }) }), /^refusal cluster: .*FIPS/],
-  ["Windows", survey([], ["a leader", "w windows"]), /^refusal host w: it runs windows/],
+  ["Windows", survey([], ["a leader", "w windows"]), /^refusal host w: the host runs windows/],
   ["another driver", withObjects({ networks: [network("lan", "weave")] }), /^refusal network lan: .*"weave"/],
   [
     "macvlan",
@@ -100,7 +100,7 @@ const CASES: readonly (readonly [string, Survey, RegExp])[] = [
   [
     "a label that would close all ports",
     withService({ ...publishing({ publishedPort: 80 }), labels: { "tswarm.publish-on": "127.0.0.1:81" } }),
-    /^refusal service db: .*close all its published ports.*tswarm.publish-on/,
+    /^refusal service db: .*close all the service's published ports.*tswarm.publish-on/,
   ],
   [
     "a list that would allow nothing",

@@ -95,7 +95,9 @@ async function send<Request, Response>(
     const { code, details } = error as ServiceError;
     if (details === NO_MEMBER) throw refusal("demoting a node whose manager has never started");
     if (code === status.UNAVAILABLE)
-      throw unavailable(`the request was forwarded to the leader, but failed: ${details}`);
+      throw unavailable(
+        `the request was forwarded to the leader, but failed: ${details}; the change may have been applied, so check before you try again`,
+      );
     throw new StatusError(code, details);
   }
 }

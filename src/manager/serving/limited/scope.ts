@@ -74,7 +74,7 @@ export class Scope {
     const access = serviceHostAccess(service.spec!, (id) => this.read.get("network", id));
     if (access !== undefined)
       throw permissionDenied(
-        `service ${name} has access to its host by ${access}, so a limited certificate cannot change it`,
+        `service ${name} has access to its host by ${access}, so a limited certificate cannot change the service; use a client certificate that is not limited`,
       );
     const others = spec ? otherChanges(service.spec!, spec) : [];
     if (others.length > 0) throw this.refusal(`service ${name} would also change in ${others.join(", ")}`);
@@ -94,7 +94,7 @@ export class Scope {
       const access = serviceHostAccess(service.spec!, (id) => this.read.get("network", id));
       if (access === undefined) continue;
       throw permissionDenied(
-        `${repository} is an image of service ${serviceName(service)}, which has access to its host by ${access}, so a limited certificate cannot push it`,
+        `a limited certificate cannot push ${repository}; that is an image of service ${serviceName(service)}, which has access to its host by ${access}; use a client certificate that is not limited`,
       );
     }
   }

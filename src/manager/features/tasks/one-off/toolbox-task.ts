@@ -56,7 +56,10 @@ function checkTarget(read: StoreReader, target: Task): ContainerSpec {
   const refuse = (reason: string) => failedPrecondition(`task ${taskLabel(target)} ${reason}`);
   const container = containerOf(target.spec);
   if (!container) throw refuse("is not a container; omit --image to use the tools of its host");
-  if (toolboxTargetId(target)) throw refuse("is itself a toolbox; name the task that this toolbox is attached to");
+  if (toolboxTargetId(target))
+    throw refuse(
+      "is itself a toolbox, a temporary container with tools for debugging another task; name the task that you want to debug instead",
+    );
   if (stateOf(target) < TaskState.STARTING || hasEnded(target)) throw refuse("is not running");
   const node = read.get("node", target.nodeId);
   // An older agent would run the image in namespaces of its own.

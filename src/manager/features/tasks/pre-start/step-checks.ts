@@ -22,7 +22,9 @@ export function checkSteps({ spec, stored }: ServiceWrite): void {
   for (const [at, step] of steps.entries()) {
     const prefix = `${where}step ${at + 1}: `;
     if (!containerOf(spec.task) && (step.image !== undefined || step.privileged)) {
-      throw invalidArgument(`${prefix}image and privileged are for containers, and this service runs a process`);
+      throw invalidArgument(
+        `${prefix}image and privileged are for containers, and this service runs a process; remove those keys from the step`,
+      );
     }
     orInvalid(StatusError, () => checkRuntime(stepTask(service, step)), prefix);
   }

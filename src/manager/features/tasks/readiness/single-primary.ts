@@ -57,7 +57,7 @@ function promote(tx: Transaction, taskId: string, nowMs: number): void {
   const refusal = (reason: string) => failedPrecondition(`cannot promote ${taskLabel(task)}: ${reason}`);
   if (!hasSinglePrimary(task.spec) || !hasSinglePrimary(service.spec?.task)) {
     throw refusal(
-      `without the label ${SINGLE_PRIMARY_LABEL}, only the checks of ${serviceName(service)} decide which task is the primary`,
+      `promotion needs the label ${SINGLE_PRIMARY_LABEL} on service ${serviceName(service)} and on the task; without that label, only the service's checks decide which task is the primary`,
     );
   }
   if (tx.get("node", task.nodeId)?.status?.state === NodeState.DOWN) throw refusal("its node is down");

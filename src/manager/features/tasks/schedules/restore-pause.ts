@@ -30,7 +30,9 @@ export function restorePauseOf(read: StoreReader, record: ScheduleRecord | undef
 /** @param serviceIds none for all @returns the ids of the jobs whose pause has ended @throws StatusError */
 export function endRestorePause(tx: Transaction, serviceIds: readonly string[]): readonly string[] {
   if (isRehearsal(tx))
-    throw failedPrecondition('a rehearsal runs no schedules; start a job by hand with "tsctl job run"');
+    throw failedPrecondition(
+      'the schedules cannot be resumed, because this cluster was restored as a rehearsal; a rehearsal runs no schedules; start a job by hand with "tsctl job run"',
+    );
   const paused = SCHEDULES.all(tx).filter(
     ({ serviceId, isPausedByRestore }) =>
       isPausedByRestore && (serviceIds.length === 0 || serviceIds.includes(serviceId)),
