@@ -21,7 +21,10 @@ export async function givenPackage(source: string, kind: PackageKind, own: strin
   const path = stat.isDirectory() ? join(source, chooseName(source, kind)) : source;
   const refusal = (reason: string): ClientError => new ClientError(`--package ${path}: ${reason}`);
   const fileStat = statSync(path, { throwIfNoEntry: false });
-  if (!fileStat) throw refusal(`${CHECKSUMS_FILE} lists this file, but it is missing; copy it there`);
+  if (!fileStat)
+    throw refusal(
+      `${CHECKSUMS_FILE} lists this file, but it is missing; copy the package into the folder that has ${CHECKSUMS_FILE}`,
+    );
   const file = fileStat.isFile() && fileStat.size <= MAX_PACKAGE_BYTES ? readFileSync(path) : Buffer.alloc(0);
   const checksum = sha256(file);
   if (checksum !== (readChecksums(dirname(path))?.get(basename(path)) ?? checksum)) {
@@ -53,7 +56,10 @@ function chooseName(folder: string, kind: PackageKind): string {
   }
   const [start = "", end = ""] = packageName(kind, "*", "*").split("*-*");
   const [name, other] = [...checksums.keys()].filter((one) => one.startsWith(start) && one.endsWith(end));
-  if (name === undefined) throw refusal(`${CHECKSUMS_FILE} lists no ${describe(kind)}; add it, or leave out --package`);
+  if (name === undefined)
+    throw refusal(
+      `${CHECKSUMS_FILE} lists no ${describe(kind)}; put that package into the folder and add its checksum to ${CHECKSUMS_FILE}, or leave out --package`,
+    );
   if (other !== undefined) throw refusal(`the folder has both ${name} and ${other}; name one of them`);
   return name;
 }

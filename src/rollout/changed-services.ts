@@ -54,7 +54,7 @@ function checkNotWider(before: Service, present: Service, spec?: ServiceSpec): v
   const isWider = (other: ServiceSpec): boolean => Object.values(safeRollback(present.spec, other).notes).some(Boolean);
   if (!isWider(before.spec!) || (spec && !isWider(spec))) return;
   throw new ClientError(
-    `access to service ${serviceName(present)} was restricted after this deployment was planned; this deployment would open the access again; add that restriction to the files, and deploy again`,
+    `access to service ${serviceName(present)} was restricted after this deployment was planned; the deployment stops, because it would remove that restriction; add the restriction to your Compose files, and deploy again`,
   );
 }
 

@@ -57,7 +57,7 @@ export class Handovers {
       if (present && !isStopped(present.service.spec)) {
         if (changes.some(({ id }) => id === oldService.id))
           throw new ClientError(
-            `this deployment cannot continue; it had stopped service ${name} in order to replace it, but another client has started that service again`,
+            `this deployment cannot continue; service ${name} was stopped so that a new service could replace it, but another client has started ${name} again; make sure that nobody else is changing the stack, then deploy again`,
           );
         // An old service that does not run needs no protection, and a failed preparation would block its repair.
         const runs = present.tasks.some((task) => isWanted(task) && stateOf(task) === TaskState.RUNNING);

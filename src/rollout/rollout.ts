@@ -144,7 +144,10 @@ export class StackRollout {
       case "write": {
         const { name } = step.service;
         const written = await withSubject(`service ${name}`, this.write(step));
-        if (!written) throw new ClientError(`the manager accepted the service ${name} but returned no ID`);
+        if (!written)
+          throw new ClientError(
+            `the manager accepted the service ${name} but returned no ID; the deployment cannot continue without the ID; this is a bug, please report it`,
+          );
         this.#planner.did(step, { ...written, spec: written.spec ?? step.spec });
         await this.#record({ kind: "service", id: written.id, name, action: step.present ? "updated" : "created" });
         if (this.#plan.ignoresBudget) await this.#apply({ kind: "override-budget", present: written }, signal);

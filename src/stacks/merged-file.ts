@@ -88,7 +88,9 @@ class Writer {
   /** Converts a value. @param path the keys that lead to it, each after a NUL */
   valueOf(field: Field, path: string): Value {
     if (++this.#count > MAX_VALUES) {
-      throw field.error(`after expanding aliases, the file has more than ${MAX_VALUES} values`);
+      throw field.error(
+        `the file is too large; with its YAML aliases (*NAME) expanded, it has more than ${MAX_VALUES} values; use fewer or smaller aliases`,
+      );
     }
     const isOfProject = field.node.source.variables.meaning !== undefined;
     if (isOfProject && ENVIRONMENT.test(path) && (field.isMapping || field.isList)) {

@@ -76,7 +76,7 @@ export class History {
     if (version > current) {
       throw new HistoryError(
         "unknown-version",
-        `cluster state version ${version} is unknown: the latest is ${current}`,
+        `cluster state version ${version} is unknown: the latest is ${current}; list the objects again, and watch from the version of that list`,
       );
     }
     if (version < this.#floor) {

@@ -39,7 +39,9 @@ export async function writeStateArchive(options: StateArchiveOptions): Promise<v
     const problem = await writeOnce(options).catch(retryReason);
     if (problem === undefined) return;
     if (attempt === MAX_ATTEMPTS)
-      throw new StateArchiveError(`the Raft log changed during every attempt to copy it: ${problem}`);
+      throw new StateArchiveError(
+        `the cluster state was not backed up, because the Raft log changed during every attempt to copy it (${problem}); try again when the cluster is less busy`,
+      );
   }
 }
 

@@ -144,14 +144,14 @@ test("services share a build, and one that another uses comes first", (t) => {
 test("builds that cannot be made are refused", (t) => {
   for (const [services, message] of [
     ["a: { build: x, image: app }, b: { build: y, image: app }", /a and b build different images named app:latest/],
-    ["a: { build: ., platform: linux/s390x }", /none of the nodes' platforms .* is allowed for it/],
+    ["a: { build: ., platform: linux/s390x }", /cannot be built for any node; .* is allowed for the service/],
     [`a: { build: ., image: app, ${on("a")} }, b: { image: app, ${on("b")} }`, /is allowed for all of a, b/],
     ["a: { build: { additional_contexts: { p: 'service:a' } } }", /cycle: a → a/],
     [
       "a: { build: { additional_contexts: { p: 'service:b' } } }, b: { image: b }",
       /names b, but the stack has no such service/,
     ],
-    [`a: { build: ., image: "app@sha256:${"0".repeat(64)}" }`, /a build cannot be named/],
+    [`a: { build: ., image: "app@sha256:${"0".repeat(64)}" }`, /the built image cannot be named/],
   ] as const) {
     t.throws(() => planBuilds(load(services), MIXED, []), { message });
   }

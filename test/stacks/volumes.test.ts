@@ -28,5 +28,8 @@ test("settings of volumes that have no effect are warned of", (t) => {
     /volumes.tmpfs of a mount of type volume/,
   );
   t.regex(warnings("volumes: [{ target: /data, volume: { labels: [a=b] } }]"), /labels without a source/);
-  t.regex(warnings('volumes: ["data:/data"], tmpfs: /data'), /a tmpfs at \/data instead of its volume/);
+  t.regex(
+    warnings('volumes: ["data:/data"], tmpfs: /data'),
+    /both a volume and a tmpfs at \/data; only the tmpfs is mounted/,
+  );
 });

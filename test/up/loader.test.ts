@@ -111,7 +111,7 @@ test("an env_file has variables, comments and quotes", (t) => {
 test("an empty entrypoint removes the image's, and a command ends at an operator", (t) => {
   const stack = load({ web: `entrypoint: [], command: 'a "b\\.c;" && d'` });
   t.deepEqual([started(stack).command, started(stack).args], [[""], ["a", "b.c;"]]);
-  t.regex(stack.warnings.join(), /the command ends before &&/);
+  t.regex(stack.warnings.join(), /&& and everything after it in the command are ignored/);
 });
 
 test("a secret may be empty, and only a used one needs its file", (t) => {

@@ -17,6 +17,11 @@ import { isJoint, type Membership, sorted } from "./membership.js";
 /** The error for a change that does not fit the current membership, or for a membership that contradicts itself. */
 export class InvalidMembershipError extends Error {
   override readonly name = "InvalidMembershipError";
+  constructor(detail: string) {
+    super(
+      `Raft's list of managers would be inconsistent, so the new list is not used (${detail}); this is a bug, please report it`,
+    );
+  }
 }
 
 /** Converts either wire format of a change to the newer one, ConfChangeV2. */

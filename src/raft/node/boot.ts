@@ -84,7 +84,7 @@ async function startNewMember<Local>(options: RaftNodeOptions<Local>, { entries 
   }
   if (start.kind !== "join") {
     throw new RaftStartError(
-      "no Raft log found, so this manager cannot start; either the node was never a manager of a cluster, or its Raft directory was emptied",
+      "no Raft log found, so this manager cannot start; either the node was never a manager of a cluster, or its Raft directory was emptied; if other managers are running, demote this node and join it again; otherwise, restore the state directory from a backup",
     );
   }
   const identity = await start.request();
@@ -163,6 +163,8 @@ export function decodeIdentity(bytes: Uint8Array): Identity {
 function checkNode({ id, members }: Identity, nodeId: string): void {
   const own = members.find(({ raftId }) => raftId === id);
   if (own && own.nodeId !== nodeId) {
-    throw new RaftStartError(`this Raft log belongs to node ${own.nodeId}, but this is node ${nodeId}`);
+    throw new RaftStartError(
+      `this manager cannot start, because its Raft log belongs to node ${own.nodeId}, but this is node ${nodeId}; check whether the state directory has files that were copied from another node`,
+    );
   }
 }

@@ -10,10 +10,16 @@ export const noLeader = () => new RaftError("not-leader", LOST_QUORUM_TEXT);
 export const notLeader = () => new RaftError("not-leader", "this manager is not the leader");
 
 export const proposalDropped = () =>
-  new RaftError("not-leader", "another manager took over before the change was committed: it was not applied");
+  new RaftError(
+    "not-leader",
+    "the change was not applied, because another manager became the leader before the change was committed; try again",
+  );
 
 export const outcomeUnknown = () =>
-  new RaftError("outcome-unknown", "this manager is no longer the leader: the change may or may not have been applied");
+  new RaftError(
+    "outcome-unknown",
+    "this manager is no longer the leader: the change may or may not have been applied; check the current state before you try again",
+  );
 
 export const stopped = () => new RaftError("stopped", "this manager has stopped");
 
@@ -31,10 +37,16 @@ export function refusal(reason: ProposalRefusal): RaftError {
     case "busy":
       return new RaftError("busy", "too many changes in progress: try again");
     case "too-large":
-      return new RaftError("too-large", "the change is too large for one Raft log entry");
+      return new RaftError(
+        "too-large",
+        "the change was not applied, because it is too large for one Raft log entry; make the object smaller, or change fewer objects at once",
+      );
     case "membership-change-pending":
       return new RaftError("membership-refused", "another membership change is in progress: try again");
     case "membership-change-invalid":
-      return new RaftError("membership-refused", "the change is not valid for the current set of managers");
+      return new RaftError(
+        "membership-refused",
+        'the managers were not changed, because the change does not fit the current set of managers; to see the current managers, run "tsctl node ls"',
+      );
   }
 }

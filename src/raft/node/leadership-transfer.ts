@@ -37,7 +37,12 @@ export class LeadershipTransfer {
       return Promise.reject(new RaftError("busy", "no other voting manager is reachable to take over"));
     }
     if (!this.#core.transferLeadership(target)) {
-      return Promise.reject(new RaftError("busy", `member ${target} is not a voter, or is already the leader`));
+      return Promise.reject(
+        new RaftError(
+          "busy",
+          `leadership was not transferred, because the chosen manager (Raft member ${target}) does not vote yet, or is already the leader; choose another manager`,
+        ),
+      );
     }
     return new Promise((resolve, reject) => this.#waiters.push({ resolve, reject, ticksLeft: timeoutTicks }));
   }

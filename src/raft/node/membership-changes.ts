@@ -163,7 +163,7 @@ export class MembershipChanges {
     if (!force && !this.canRemove(id)) {
       throw new RaftError(
         "membership-refused",
-        "too few of the remaining managers are reachable: the cluster would lose its quorum",
+        "the manager was not removed, because the cluster would lose its quorum; too few of the remaining managers are reachable; bring the unreachable managers back, or remove them first",
       );
     }
     await this.#propose(ConfChangeType.ConfChangeRemoveNode, member);
@@ -201,8 +201,8 @@ export class MembershipChanges {
     if (learner) {
       throw new RaftError(
         "membership-refused",
-        `manager ${learner.nodeId} is still catching up; ` +
-          "until then, a manager that runs Docker's swarm mode cannot join; try again later, or demote the manager that is catching up",
+        `manager ${learner.nodeId} is still catching up with the leader; ` +
+          "a manager that runs Docker's swarm mode can join only when every manager has caught up; try again later, or demote the manager that is catching up",
       );
     }
     await this.#deps.dropEntries?.();

@@ -57,7 +57,11 @@ export class SnapshotReader {
       if (!metadata) throw new LogDamagedError(name, 0, `the header cannot be decrypted with key ${header.keyId}`);
       const id = parseSnapshotName(name);
       if (id && (id.index !== metadata.index || id.term !== metadata.term)) {
-        throw new LogDamagedError(name, 0, `the file contains snapshot ${metadata.index}: it was renamed or swapped`);
+        throw new LogDamagedError(
+          name,
+          0,
+          `the file's name does not match its content (snapshot ${metadata.index}), so the file was renamed or swapped`,
+        );
       }
       return new SnapshotReader(file, metadata, await file.size(), header, key);
     } catch (error) {

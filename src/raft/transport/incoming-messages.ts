@@ -62,7 +62,7 @@ export class IncomingMessages implements RequestListener<Buffer> {
     for (const message of messages) {
       if (message.from !== from) {
         throw invalidArgument(
-          `the Raft messages from member ${from} were refused, because one of them names member ${message.from} as its sender`,
+          `the Raft messages from member ${from} were refused, because one of them names member ${message.from} as its sender; this is a bug in the sending manager, please report it`,
         );
       }
       if (message.type === MessageType.MsgSnap) throw invalidArgument("received a snapshot without data");
@@ -90,7 +90,7 @@ function decode(bytes: Buffer): ReceivedBatch {
   if (bytes.length > MAX_BATCH_BYTES) {
     throw new StatusError(
       status.RESOURCE_EXHAUSTED,
-      `a batch of ${bytes.length} bytes is too large: the limit is ${MAX_BATCH_BYTES}`,
+      `a batch of Raft messages was refused, because its ${bytes.length} bytes exceed the limit of ${MAX_BATCH_BYTES}; this is a bug in the sending manager, please report it`,
     );
   }
   try {

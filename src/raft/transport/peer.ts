@@ -186,7 +186,10 @@ export class Peer {
       return;
     }
     const { limits, log } = this.#settings;
-    if (!this.#isSwarmKit) log(`raft: ${this.#name} is not a tswarm manager: falling back to SwarmKit's RPCs`);
+    if (!this.#isSwarmKit)
+      log(
+        `raft: ${this.#name} is not a tswarm manager, so the two managers communicate with the protocol of Docker's swarm mode; no action is needed`,
+      );
     this.#isSwarmKit = true;
     this.#stream = undefined;
     this.#calls = new SwarmKitCalls(

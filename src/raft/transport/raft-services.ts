@@ -208,7 +208,7 @@ function decodeMessage(bytes: Buffer): Message | undefined {
   if (bytes.length > MAX_BATCH_BYTES) {
     throw new StatusError(
       status.RESOURCE_EXHAUSTED,
-      `a message of ${bytes.length} bytes is too large: the limit is ${MAX_BATCH_BYTES}`,
+      `a Raft message from another manager was refused, because its ${bytes.length} bytes exceed the limit of ${MAX_BATCH_BYTES}; this is a bug in the sending manager, please report it`,
     );
   }
   let message: Message | undefined;

@@ -48,14 +48,16 @@ export class Senders {
     if (first && first.instance !== instance && first.address !== address) {
       throw failedPrecondition(
         `member ${id} is at ${first.address}, and this machine at ${address} has its identity; ` +
-          'if this machine is a clone, run "tsctl leave --force" here, then join again',
+          'two machines cannot be the same manager, so this machine is refused; if this machine is a clone, run "tsctl leave --force" here, then join again',
       );
     }
     const { resolveAddress, isAway = () => false } = this.#members;
     const known = resolveAddress(id);
     const isEarly = this.#clock.now() - this.#startedMs < STARTUP_GRACE_MS && !isAway(id);
     if (!first && isEarly && address !== "" && known !== undefined && known !== address) {
-      throw unavailable(`member ${id} was at ${known} and may reconnect from there: try again in a few seconds`);
+      throw unavailable(
+        `member ${id} was at ${known} and now connects from ${address}; the new address is refused for now, in case this machine is a clone and the original reconnects; try again in a few seconds`,
+      );
     }
     this.#present.set(id, sender);
     return () => {

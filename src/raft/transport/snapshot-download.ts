@@ -88,7 +88,7 @@ async function nextBytes(parts: AsyncIterator<Buffer>): Promise<Buffer | undefin
   if (next.value.length > MAX_CHUNK_BYTES + FRAME_BYTES) {
     throw new StatusError(
       status.RESOURCE_EXHAUSTED,
-      `a chunk of ${next.value.length} bytes is too large: the limit is ${MAX_CHUNK_BYTES}`,
+      `a Raft snapshot was refused, because a chunk of ${next.value.length} bytes exceeds the limit of ${MAX_CHUNK_BYTES}; this is a bug in the sending manager, please report it`,
     );
   }
   return next.value;

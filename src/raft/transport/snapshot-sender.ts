@@ -100,7 +100,7 @@ export class SnapshotSender {
     if (this.#isStopped) return;
     if (error !== undefined) {
       this.#settings.log(
-        `raft: the snapshot for ${memberText(this.#settings, id)} was not delivered: ${(error as Error).message}`,
+        `raft: the snapshot of the cluster state was not delivered to ${memberText(this.#settings, id)}: ${(error as Error).message}; that manager cannot catch up until it receives a snapshot`,
         "warning",
       );
       if (isServiceError(error) && isMemberRemovedError(error)) this.#handler.removedByPeers(id);

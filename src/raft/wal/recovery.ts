@@ -137,7 +137,11 @@ function readComplete(reading: SegmentReplay, next: OpenedSegment): void {
     previous.endOffset !== segment.offset ||
     !segment.digest().equals(previous.digest)
   ) {
-    throw new LogDamagedError(next.name, 0, `it does not follow ${segment.name}: one of them was replaced`);
+    throw new LogDamagedError(
+      next.name,
+      0,
+      `this file does not follow on from the previous log file, ${segment.name}, so one of the two files was replaced`,
+    );
   }
 }
 

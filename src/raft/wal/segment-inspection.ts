@@ -71,7 +71,10 @@ export function* inspectSegment(
   else if (!state) yield damage(0, `the header cannot be decrypted with key ${keyId}`);
   const named = parseSegmentName(file);
   if (named?.sequence !== sequence || (state && file !== segmentName(sequence, state.lastIndex + 1))) {
-    yield damage(0, `the file contains segment ${sequence}: it was renamed or swapped`);
+    yield damage(
+      0,
+      `the file's name does not match its content (log segment ${sequence}), so the file was renamed or swapped`,
+    );
   }
 
   const hash = createHash("sha256").update(header.covered);

@@ -78,7 +78,11 @@ export async function openSegment(disk: Disk, name: string, keyRing: Pick<KeyRin
   const header = parseHeader(bytes);
   if (typeof header === "string") throw new LogDamagedError(name, 0, header);
   if (header.sequence !== parseSegmentName(name)?.sequence) {
-    throw new LogDamagedError(name, 0, `the file contains segment ${header.sequence}: it was renamed or swapped`);
+    throw new LogDamagedError(
+      name,
+      0,
+      `the file's name does not match its content (log segment ${header.sequence}), so the file was renamed or swapped`,
+    );
   }
   const dataKey = keyRing.get(header.keyId);
   if (!dataKey)
@@ -91,7 +95,11 @@ export async function openSegment(disk: Disk, name: string, keyRing: Pick<KeyRin
   const state = openHeader(header, key);
   if (!state) throw new LogDamagedError(name, 0, `the header cannot be decrypted with key ${header.keyId}`);
   if (name !== segmentName(header.sequence, state.lastIndex + 1)) {
-    throw new LogDamagedError(name, 0, `the segment begins at index ${state.lastIndex + 1}: the file was renamed`);
+    throw new LogDamagedError(
+      name,
+      0,
+      `the file's name does not match its first log entry (number ${state.lastIndex + 1}), so the file was renamed`,
+    );
   }
   return new OpenedSegment(name, bytes, header, state, key);
 }

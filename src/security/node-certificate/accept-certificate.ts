@@ -27,7 +27,7 @@ export function acceptCertificate({ keyPem, answer, expected, nowMs }: AcceptOpt
   if (!matchesPublicKey(readPrivateKey(keyPem), leaf!.publicKeyDer)) {
     throw new CertificateError(
       "key-mismatch",
-      "the certificate that the CA returned does not match this node's private key",
+      "the certificate that the CA returned does not match this node's private key, so this node does not use the certificate; if the cluster has an external CA, check that CA",
     );
   }
   return { certificatePem, keyPem, rootPem };

@@ -130,7 +130,7 @@ class PathBuilder {
     if (++this.#signatures > MAX_SIGNATURES) {
       throw new CertificateError(
         "untrusted",
-        `the certificate chain is refused as too complex; it would need more than ${MAX_SIGNATURES} signature checks`,
+        `the certificate chain is refused as too complex; it would need more than ${MAX_SIGNATURES} signature checks; use a chain with fewer intermediate certificates`,
       );
     }
     return hasSigned(issuer, last);
@@ -195,7 +195,7 @@ function checkSubject(leaf: ParsedCertificate, { clusterId, role, nodeId }: Expe
   if (role !== undefined && organizationalUnit !== ORGANIZATIONAL_UNIT[role]) {
     throw new CertificateError(
       "wrong-role",
-      `the certificate is for a ${shown(organizationalUnit)}, not for a ${ORGANIZATIONAL_UNIT[role]}`,
+      `the certificate is refused, because it has the wrong node role; it is for a ${shown(organizationalUnit)}, not for a ${ORGANIZATIONAL_UNIT[role]}`,
     );
   }
 }

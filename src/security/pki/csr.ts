@@ -83,19 +83,25 @@ export interface CertificateRequest {
  */
 export function readCsr(csr: string | Uint8Array): CertificateRequest {
   if (csr.length > MAX_CSR_BYTES) {
-    throw new CsrError(`the certificate request has ${csr.length} bytes: the limit is ${MAX_CSR_BYTES}`);
+    throw new CsrError(
+      `no certificate is issued, because the certificate request is too large; the request has ${csr.length} bytes, and the limit is ${MAX_CSR_BYTES}`,
+    );
   }
   const text = typeof csr === "string" ? csr : Buffer.from(csr).toString("latin1");
   try {
     const blocks = decodePem(text);
     const [block] = blocks;
     if (!block || blocks.length > 1 || !LABELS.includes(block.label)) {
-      throw new CsrError("the certificate request must be a single CERTIFICATE REQUEST PEM block");
+      throw new CsrError(
+        "no certificate is issued, because the certificate request is not a single CERTIFICATE REQUEST PEM block",
+      );
     }
     return parse(block.der);
   } catch (error) {
     if (error instanceof DerError || error instanceof PemError) {
-      throw new CsrError(`the certificate request is malformed: ${error.message}`);
+      throw new CsrError(
+        `no certificate is issued, because the certificate request is malformed (${error.message}); create a new request`,
+      );
     }
     if (error instanceof AlgorithmError) throw new CsrError(`the certificate request was rejected: ${error.message}`);
     throw error;
@@ -119,7 +125,9 @@ function parse(der: Buffer): CertificateRequest {
   body.optional(ATTRIBUTES);
   body.end();
   if (!isSignedBy(readPublicKey(publicKey), algorithm, signedPart.whole, signature)) {
-    throw new CsrError("the certificate request is not signed with its own key");
+    throw new CsrError(
+      "no certificate is issued, because the certificate request is not signed with its own key; the request may have been altered after it was signed",
+    );
   }
   return { publicKey, subject };
 }

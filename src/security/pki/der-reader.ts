@@ -126,7 +126,7 @@ export class DerReader {
       throw new DerError("invalid bit string");
     }
     if (contents.length > 1 && (last & ((1 << unusedBits) - 1)) !== 0) {
-      throw new DerError("an invalid ASN.1 bit string, whose padding bits are not zero");
+      throw new DerError("a field is wrongly encoded, as an ASN.1 bit string whose padding bits are not zero");
     }
     return { octets: contents.subarray(1), unusedBits };
   }
@@ -134,7 +134,8 @@ export class DerReader {
   /** Reads a bit string of whole octets, as signatures and keys are. */
   octetsOfBitString(): Buffer {
     const { octets, unusedBits } = this.bitString();
-    if (unusedBits !== 0) throw new DerError("an invalid ASN.1 bit string, which is not a whole number of bytes");
+    if (unusedBits !== 0)
+      throw new DerError("a field is wrongly encoded, as an ASN.1 bit string that is not a whole number of bytes");
     return octets;
   }
 
@@ -151,7 +152,7 @@ export class DerReader {
       if (isFirst && octet === 0x80) throw new DerError("a non-minimal object identifier encoding");
       arc = arc * 128 + (octet & 0x7f);
       if (!Number.isSafeInteger(arc))
-        throw new DerError("an ASN.1 object identifier with a number that is too large (more than 53 bits)");
+        throw new DerError("a field is identified by an OID with a number above 53 bits, which tswarm cannot read");
       isFirst = octet < 0x80;
       if (!isFirst) continue;
       arcs.push(arc);

@@ -71,10 +71,16 @@ export function parseJoinToken(text: string): JoinToken {
     throw new JoinTokenError("format", "wrong number of parts");
   }
   if (digest.length !== DIGEST_DIGITS || !BASE_36.test(digest)) {
-    throw new JoinTokenError("digest", `the root CA digest is not ${DIGEST_DIGITS} digits and letters`);
+    throw new JoinTokenError(
+      "digest",
+      `its next-to-last part is not ${DIGEST_DIGITS} digits and letters; copy the whole token again`,
+    );
   }
   if (secret.length !== SECRET_DIGITS || !BASE_36.test(secret)) {
-    throw new JoinTokenError("secret", `its last part is not ${SECRET_DIGITS} digits and letters`);
+    throw new JoinTokenError(
+      "secret",
+      `its last part is not ${SECRET_DIGITS} digits and letters; copy the whole token again`,
+    );
   }
   const number = numberOf(digest);
   if (number >> DIGEST_BITS !== 0n) throw new JoinTokenError("digest", "the root CA digest is too large");

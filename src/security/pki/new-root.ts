@@ -46,7 +46,7 @@ export function checkNewRoot(certificatePem: string, keyPem: string | undefined,
   if (root.unknownCritical.length > 0) {
     throw new CertificateError(
       "malformed",
-      `the desired CA certificate has an unknown critical extension (${root.unknownCritical[0]})`,
+      `the desired CA certificate has an unknown critical extension (${root.unknownCritical[0]}), so it cannot be the root; use a CA certificate without that extension`,
     );
   }
   checkKey(root.publicKeyDer);

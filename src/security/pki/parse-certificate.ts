@@ -68,7 +68,10 @@ export function readCertificate(der: Buffer): ParsedCertificate {
     return parse(der);
   } catch (error) {
     if (error instanceof DerError) {
-      throw new CertificateError("malformed", `the certificate is malformed: ${error.message}`);
+      throw new CertificateError(
+        "malformed",
+        `the certificate is malformed, and cannot be used (${error.message}); get an intact copy, or have the certificate issued again`,
+      );
     }
     throw error;
   }

@@ -60,7 +60,7 @@ export function crossSign(newRootPem: string, oldCa: CertifiedKey): string {
   if (old.pathLength === 0) {
     throw new CertificateError(
       "no-intermediates",
-      "the current root allows no intermediate certificates (path length 0): it cannot be rotated without downtime",
+      "the root CA cannot be rotated; the current root allows no intermediate certificates (path length 0); a rotation needs such a certificate, so that nodes trust each other while they change to the new root",
     );
   }
   const kept = [...root.extensions].filter(([id]) => id !== OID.authorityKeyIdentifier).map(([, der]) => der);

@@ -48,7 +48,9 @@ function readKey(service: Field, key: HookKey, name: string, notes: ComposeWarni
     checkKeys(hook, HOOK, notes, name, `${key}.`);
     const privileged = hook.get("privileged");
     if (privileged?.flag() && service.get(PROCESS_KEY)?.flag()) {
-      throw privileged.error('the key is only for containers, and this service is a process; use "user: root" instead');
+      throw privileged.error(
+        `the key is only for containers, and this service runs as a process on the host (${PROCESS_KEY}); use "user: root" instead`,
+      );
     }
     return {
       command: hook.get("command")?.words(),

@@ -76,7 +76,7 @@ export function readMounts(volumes: Field | undefined, tmpfs: Field | undefined,
     const mount = readTmpfs(field, context);
     if (mounts.get(cleanPath(mount.target))?.type === Type.VOLUME) {
       context.notes.warn(
-        `service ${context.service} mounts a tmpfs at ${mount.target} instead of its volume, so data there is not persisted`,
+        `service ${context.service} has both a volume and a tmpfs at ${mount.target}; only the tmpfs is mounted, so data in ${mount.target} is lost when a task ends; to keep the data, remove that entry from "tmpfs:"`,
       );
     }
     mounts.set(cleanPath(mount.target), mount);

@@ -139,7 +139,9 @@ export class Networks {
     const name = this.#names.fit(written);
     const first = getOrAdd(this.#written, name, () => written);
     if (field && first !== written)
-      throw field.error(`${first} and ${written} count as the same name in a cluster; rename one of them`);
+      throw field.error(
+        `${first} and ${written} count as the same name in a cluster, where characters such as a dot are replaced by a hyphen; rename one of them`,
+      );
     return name;
   }
 

@@ -277,7 +277,10 @@ class Reader {
   #count(characters: number, offset: number): void {
     this.#characters += characters;
     if (this.#characters > MAX_CHARACTERS) {
-      throw this.#error(offset, `after expanding aliases, the file has more than ${MAX_CHARACTERS} characters`);
+      throw this.#error(
+        offset,
+        `the file is too large; with its YAML aliases (*NAME) expanded, it has more than ${MAX_CHARACTERS} characters; use fewer or smaller aliases`,
+      );
     }
   }
 

@@ -189,7 +189,9 @@ export class Payloads {
     const data = this.#read(field, reader);
     const limit = LIMITS[this.#kind];
     if (data.length > limit)
-      throw field.error(`the ${this.#kind} has ${data.length} bytes, more than the limit of ${limit}`);
+      throw field.error(
+        `the ${this.#kind} has ${data.length} bytes, more than the limit of ${limit} bytes; make it smaller, or mount the file from a volume instead`,
+      );
     if (data.length === 0 && !this.#names.meaning) throw field.error(`the ${this.#kind} must not be empty`);
     return data;
   }

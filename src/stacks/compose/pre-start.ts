@@ -35,7 +35,7 @@ function readStep(step: Field, service: string, notes: ComposeWarnings): PreStar
   const perReplica = step.get("per_replica");
   if (perReplica?.flag()) {
     throw perReplica.error(
-      "a step runs once for the service, not for each replica; to run a command in each replica, use the image's entrypoint",
+      "a step runs once for the service, not for each replica, so per_replica is not supported; to run a command in each replica, use the image's entrypoint",
     );
   }
   return {

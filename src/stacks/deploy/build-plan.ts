@@ -65,7 +65,7 @@ export function planBuilds(
       const other = known.find((one) => one.name === base.service);
       if (!other)
         throw new ClientError(
-          `service ${name}: additional_contexts names ${base.service}, but the stack has no such service with a "build:" key`,
+          `service ${name}: additional_contexts names ${base.service}, but the stack has no such service with a "build:" key; correct the name, or add "build:" to ${base.service}`,
         );
       visit(other, [...path, name]);
       return `--build-context=${base.name}=docker-image://${tagOf(other)}`;
@@ -74,7 +74,9 @@ export function planBuilds(
     const tag = tagOf(service);
     const fullName = pushedName(tag);
     if (fullName === undefined)
-      throw new ClientError(`service ${name}: a build cannot be named ${tag}; use a name and a tag, such as app:1`);
+      throw new ClientError(
+        `service ${name}: the built image cannot be named ${tag}; under "image:", use a valid name and tag without a digest, such as app:1`,
+      );
     const users = stack.services.filter(
       (one) => pushedName(imageOf(one)) === fullName || builderOf(stack, imageOf(one))?.name === name,
     );
@@ -131,9 +133,10 @@ function choosePlatform(
   const chosen = choices.find((one) => present?.includes(one)) ?? choices[0];
   if (chosen === undefined) {
     const has = [...new Set(platformsOf(nodes))].join(" and ");
-    const shared = users.length > 1 ? ` all of ${users.map(({ name }) => name).join(", ")}` : " it";
+    const shared =
+      users.length > 1 ? `all of ${users.map(({ name }) => name).join(", ")}, which share the image` : "the service";
     throw new ClientError(
-      `service ${service.name}: none of the nodes' platforms (${has}) is allowed for${shared}; check "platform:", build.platforms and the placement constraints`,
+      `service ${service.name}: the image cannot be built for any node; the nodes run ${has}, and no such platform is allowed for ${shared}; check "platform:", build.platforms and the placement constraints`,
     );
   }
   if (choices.length > 1) {

@@ -45,7 +45,7 @@ export function ignoredKeys(
         key,
         warning: refusal
           ? `${refusal}; the existing service ${name} keeps running without this key`
-          : `service ${name} keeps running without ${key}, because earlier deployments ignored that Compose key; to apply the key now, add ${APPLY_FLAG}, which replaces the service's tasks`,
+          : `service ${name} keeps running without ${key}, although the Compose file sets that key; earlier deployments ignored the key, so it is not applied to the existing service unless you ask; to apply the key, deploy again with ${APPLY_FLAG}, which replaces the service's tasks`,
       }));
   });
 }

@@ -80,7 +80,7 @@ export function pathsIn(config: Config | undefined): PathsRecord {
   const found = jsonOf(labels[PATHS_LABEL] ?? "") as PathsRecord | undefined;
   if (Array.isArray(found?.paths)) return found;
   throw new ClientError(
-    `config ${name} is damaged, so tsctl cannot tell where the project's data is; restore the config's label, or remove the config`,
+    `config ${name} is damaged, so tsctl cannot tell where the project's data is; restore the label ${PATHS_LABEL} of that config, or remove the config, which discards the record of where each mounted path is stored`,
   );
 }
 

@@ -17,7 +17,9 @@ export function earlierMounts(config: Config | undefined, deployed: readonly Ser
   const recorded = read(labelIn(config, REPLICA_VOLUMES_LABEL));
   if (recorded) return merged(recorded, deployed);
   const name = config!.spec!.annotations!.name;
-  throw new ClientError(`the label ${REPLICA_VOLUMES_LABEL} of config ${name} is damaged; restore or remove the label`);
+  throw new ClientError(
+    `the label ${REPLICA_VOLUMES_LABEL} of config ${name} is damaged, so tsctl cannot tell which volumes the replicas used before; restore the label, or remove it and accept that a replica may get an older volume`,
+  );
 }
 
 /** @throws ClientError */

@@ -21,7 +21,7 @@ export async function readRecord(connection: Connection, stack: string): Promise
   const record = takeoverIn(config);
   if (record !== "damaged") return record && { record, config: config! };
   throw new ClientError(
-    `the label ${TAKEOVER_LABEL} of config ${takeoverConfigName(stack)} is damaged; repair or remove the config`,
+    `the label ${TAKEOVER_LABEL} of config ${takeoverConfigName(stack)} is damaged, so tsctl cannot tell how far the takeover from Docker Compose has got; repair or remove the config`,
   );
 }
 

@@ -44,7 +44,8 @@ const REFUSED = [
     path: RaftTransportService.messages.path,
     parts: [batch("1", heartbeat("3", "2"))],
     code: status.INVALID_ARGUMENT,
-    details: "the Raft messages from member 1 were refused, because one of them names member 3 as its sender",
+    details:
+      "the Raft messages from member 1 were refused, because one of them names member 3 as its sender; this is a bug in the sending manager, please report it",
   },
   {
     title: "a batch of nobody",
@@ -65,7 +66,8 @@ const REFUSED = [
     path: RaftTransportService.messages.path,
     parts: [batch("1", app("1", "2", 1, Buffer.alloc(9 << 20)))],
     code: status.RESOURCE_EXHAUSTED,
-    details: "a batch of 9437215 bytes is too large: the limit is 8388608",
+    details:
+      "a batch of Raft messages was refused, because its 9437215 bytes exceed the limit of 8388608; this is a bug in the sending manager, please report it",
   },
   {
     title: "bytes that are no batch",
@@ -93,7 +95,8 @@ const REFUSED = [
     path: RaftTransportService.snapshot.path,
     parts: [chunk({ message: snap }), chunk({ data: Buffer.alloc(5 << 20) })],
     code: status.RESOURCE_EXHAUSTED,
-    details: "a chunk of 5242885 bytes is too large: the limit is 4194304",
+    details:
+      "a Raft snapshot was refused, because a chunk of 5242885 bytes exceeds the limit of 4194304; this is a bug in the sending manager, please report it",
   },
   {
     title: "a snapshot with bytes that are no chunk",

@@ -97,7 +97,7 @@ test("a request that is not signed with its own key is rejected", (t) => {
 test("a malformed or oversized request is rejected with a one-line error", (t) => {
   const { csrPem } = makeCsr();
   for (const text of ["", "hello", csrPem + csrPem, csrPem.replaceAll("CERTIFICATE REQUEST", "CERTIFICATE")]) {
-    t.throws(() => readCsr(text), { instanceOf: CsrError, message: /must be a single CERTIFICATE REQUEST/ });
+    t.throws(() => readCsr(text), { instanceOf: CsrError, message: /is not a single CERTIFICATE REQUEST/ });
   }
   t.throws(() => readCsr(csrPem.replace("-----END", "-----FIN")), { instanceOf: CsrError, message: /no END line/ });
   t.throws(() => readCsr("x".repeat(MAX_CSR_BYTES + 1)), { instanceOf: CsrError, message: /the limit is 16384/ });

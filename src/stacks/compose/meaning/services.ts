@@ -45,7 +45,7 @@ export function keysToRead(service: Field, name: string, { notes, networks }: St
     const operator = service.get(key)?.isList ? undefined : splitAsCompose(service.textOf(key))?.operator;
     if (operator)
       notes.warn(
-        `service ${name}: as with Compose, the ${key} ends before ${operator}, because it is not run by a shell; to run the whole line, use sh -c '…'`,
+        `service ${name}: ${operator} and everything after it in the ${key} are ignored; as with Compose, no shell runs the ${key}; to run the whole line, wrap it in sh -c '…'`,
       );
   }
   const dependencies = service.get("depends_on");
@@ -93,7 +93,9 @@ export function withComposeMeaning(
     if (!second) continue;
     throw section
       .child(second.name)!
-      .error(`${first!.name} and ${second.name} count as the same name in a cluster; rename one of them`);
+      .error(
+        `${first!.name} and ${second.name} count as the same name in a cluster, where characters such as a dot are replaced by a hyphen; rename one of them`,
+      );
   }
   const awaited = services.flatMap(({ dependsOn }) => dependsOn).filter(({ condition }) => condition === "completed");
   // No release has ignored a key of such a stack, so each one applies at once.
