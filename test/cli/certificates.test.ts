@@ -203,7 +203,7 @@ test("Ctrl-C ends the waiting, and the rotation goes on", async (t) => {
   t.is(code, 130);
   t.true(
     stderr.endsWith(
-      'stopped waiting: the rotation continues in the background; to see the remaining nodes, run "tsctl node ls"\n',
+      'stopped waiting: the rotation continues in the background; to see which nodes still need a new certificate, run "tsctl node ls"\n',
     ),
   );
 });

@@ -46,7 +46,7 @@ test("a short name comes after an exact name and before an id, and stays in its 
   t.like(await tsctl("service restart -d shop_web"), { status: 0, stderr: "" });
   t.regex(
     (await tsctl("service restart db")).stderr,
-    /names of services need the project's prefix here, because the project cannot be read; .*compose\.yaml/,
+    /short service names do not work here, because the Compose project cannot be read; .*compose\.yaml/,
   );
 });
 

@@ -62,7 +62,13 @@ test("an unresponsive node is reported, and the volumes of the others are listed
   const outcome = await tsctl(peer, "volume", "ls", "-q");
   t.deepEqual([outcome.status, outcome.stdout], [0, "data\n"]);
   t.is(outcome.stderr, "tsctl: warning: node host1 has no connection\ntsctl: warning: node host3 is down\n");
-  await refused(t, 1, /volume data is on node host2, and may be on others too .*; add --node host2/, "rm", "data");
+  await refused(
+    t,
+    1,
+    /volume data was not removed, because not all nodes could be checked .*on host2, add --node host2/,
+    "rm",
+    "data",
+  );
   await refused(
     t,
     1,

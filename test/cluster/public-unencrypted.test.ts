@@ -38,7 +38,7 @@ kernelTest(
       t.is(await settle(), undefined);
       const { stderr } = cluster.outcome(["update", "--network-encryption", "wireguard"]);
       t.regex(stderr, /existing networks stay unencrypted.*: ingress/);
-      await t.throwsAsync(settle({ giveUp: true }), { message: /setup does not change that/ });
+      await t.throwsAsync(settle({ giveUp: true }), { message: /setup cannot turn encryption off/ });
       t.is(ingress(), before);
       cluster.control(["network", "create", "back"]);
       t.regex(cluster.control(["network", "inspect", "back"]), /Encrypt\w+: +.*WireGuard/i);

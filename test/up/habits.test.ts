@@ -73,7 +73,12 @@ for (const [title, prod, flags, wanted] of [
   ["a service, which is pruned", `services: { backup: { ${IMAGE} } }`, " --remove-orphans", /backup would not run/],
   ["a profile for a service", "services: { web: { profiles: [debug] } }", "", /shop_web would be deployed/],
   ["an internal network", "networks: { default: { internal: true } }", "", undefined],
-  ["a variable that is missing too", "services: { db: { user: '${WHO:?}' } }", "", /changes are unknown/],
+  [
+    "a variable that is missing too",
+    "services: { db: { user: '${WHO:?}' } }",
+    "",
+    /cannot show what this command would change/,
+  ],
   ["nothing", "services: {}", "", undefined],
 ] as const) {
   test(`a forgotten file that has ${title} is ${wanted ? "refused" : "accepted"}`, async (t) => {

@@ -213,14 +213,14 @@ test("a checkout without the private files finds each edit, and nothing else", a
   const named = async (file: string) => {
     write({ "compose.yaml": file });
     const output = await pipeline("--images-only --dry-run");
-    return [...output.matchAll(/warning: (?:--images-only does not apply |(?=the settings other))(.*)/g)].map(
-      ([, text]) => text,
-    );
+    return [
+      ...output.matchAll(/warning: (?:--images-only does not apply |(?=cannot check whether your files))(.*)/g),
+    ].map(([, text]) => text);
   };
   t.deepEqual(await named(RICH), []);
   for (const [before, after, text] of EDITS) t.deepEqual(await named(RICH.replace(before, after)), [text]);
   t.regex(
     (await named(RICH.replace("command: migrate", "init: perhaps")))[0]!,
-    /^the settings other than images were not compared.*init/,
+    /^cannot check whether your files also change settings.*init/,
   );
 });

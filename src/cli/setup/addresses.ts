@@ -24,7 +24,7 @@ export interface HostNetwork {
 /** A VPN's device may have any other name. */
 const NETWORK_CARD = /^(eth|en|em\d|bond|venet)/;
 const NAME_NAT = "if a host is behind 1:1 NAT, name its public address with --advertise-addr HOST=ADDRESS";
-const CHOOSE = "name an interface or a subnet that all hosts share with --advertise-addr";
+const CHOOSE = "use --advertise-addr to name an interface or a subnet that all hosts share";
 
 /** @param addresses the lines of `ip -o addr` @param routes those of `ip -o route`, each after its family */
 export function readNetwork(label: string, addresses: readonly string[], routes: readonly string[]): HostNetwork {

@@ -135,7 +135,9 @@ async function checkNetwork(invocation: Invocation): Promise<void> {
   });
   terminal.writeError(report);
   if (!hasPassed)
-    throw new CommandError(`packets between the nodes are lost; correct the problems above, and ${AGAIN}`);
+    throw new CommandError(
+      `the network check failed, because packets between the nodes are lost; correct the problems above, and ${AGAIN}`,
+    );
 }
 
 /** Runs another command of tsctl, whose output is part of the progress. */

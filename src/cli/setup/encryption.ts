@@ -58,7 +58,7 @@ export async function settleEncryption(
   if (setting !== "pending") {
     if (options.giveUp) {
       throw new CommandError(
-        `the cluster encrypts its networks with ${ENCRYPTION_NAMES[setting]}, and setup does not change that; omit --no-encryption`,
+        `setup cannot turn encryption off; the cluster already encrypts its networks with ${ENCRYPTION_NAMES[setting]}; omit --no-encryption`,
       );
     }
     await trial.check(setting);
@@ -139,7 +139,7 @@ class Trial {
     const name = ENCRYPTION_NAMES[kind];
     if (problem) {
       throw new CommandError(
-        `the cluster's networks use ${name}, which ${problem}; correct that and run setup again; or take that host out of the cluster with "tsctl leave"`,
+        `the cluster's networks use ${name}, which ${problem}; correct the problem, and run setup again; to go on without an affected host, first run "tsctl leave" on that host`,
       );
     }
     if (!canProbe)

@@ -39,7 +39,7 @@ export function translateHosts(observed: readonly HostFacts[], values: readonly 
     else if (!own && !device)
       refuse(
         "no-route",
-        say`${host.label} does not have this address, and cannot be behind NAT, because it has no default route for IPv4`,
+        say`${host.label} does not have this address on any interface; the address cannot be a NAT address either, because the host has no default route for IPv4; name one of the host's own addresses, or add the default route`,
       );
     else {
       const ipv6 = host.addresses.filter((one) => familyOf(one.address) === 6);

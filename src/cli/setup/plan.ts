@@ -182,13 +182,17 @@ export function planSetup(
     );
   }
   if (cluster && !["none", "pending"].includes(cluster.encryption) && !options.mayEncrypt) {
-    const found = "this cluster encrypts its networks, and setup does not change that";
+    const found = "setup cannot turn encryption off; the cluster already encrypts its networks; omit --no-encryption";
     problems.push(about("--no-encryption").error("encrypted", found));
   }
   if (isPublic && cluster?.encryption === "none" && options.mayEncrypt) {
     const found = "the nodes talk over public addresses, and setup does not encrypt an existing cluster";
     warnings.push(
-      about(hosts[0]!.label).warning("unencrypted", found, 'for the steps, log in to the host and run "tsctl doctor"'),
+      about(hosts[0]!.label).warning(
+        "unencrypted",
+        found,
+        'to see how to turn encryption on, log in to the host and run "tsctl doctor"',
+      ),
     );
   }
   return {

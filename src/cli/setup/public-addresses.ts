@@ -34,7 +34,9 @@ export async function settlePublicAddresses(
     printAddresses(terminal, await listNodes(connection));
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
-    printWarnings(terminal, [`the public addresses of the nodes were not saved; ${error.message}`]);
+    printWarnings(terminal, [
+      `the public addresses of the nodes were not saved; ${error.message}; the cluster works without them, because tsctl uses them only in its advice; to save them, run setup again`,
+    ]);
   }
 }
 

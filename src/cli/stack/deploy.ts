@@ -86,7 +86,7 @@ export async function beginDeployment(given: Invocation, folder?: string): Promi
   if (flags.isSet("--keep-images"))
     flags.refuse(
       ["--with-registry-auth"],
-      "cannot be combined with --keep-images; the nodes then get the images from the cluster and need no registry login, so omit --with-registry-auth",
+      "cannot be combined with --keep-images; with --keep-images, the nodes get the images from the cluster and need no registry login; omit --with-registry-auth",
     );
   // The flag is validated now, so that a wrong value does not fail only after the builds.
   readResolve(flags);
@@ -227,7 +227,7 @@ function refusePrivileges(rights: readonly NewRight[]): void {
   const texts = rightsTexts(rights.filter(({ isPrivilege }) => isPrivilege));
   if (texts.length === 0) return;
   throw new CommandError(
-    `nothing was changed: ${texts.join("; ")}; to grant these privileges, add --allow-privileges; otherwise remove these keys from the Compose file; docker and earlier versions of tsctl ignore these keys`,
+    `nothing was changed: ${texts.join("; ")}; to grant these privileges, add --allow-privileges; otherwise remove these keys from the Compose file; tsctl asks first because "docker stack deploy" and earlier versions of tsctl ignore these keys`,
   );
 }
 

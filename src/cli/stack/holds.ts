@@ -34,7 +34,7 @@ export async function settleHolds(
   await endHolds(connection, [], deployment);
   for (const name of [...deployment.writtenNames, ...deployment.keptNames])
     display.tell(
-      `service ${name} was on hold since the cluster was recovered, so the cluster left its tasks unchanged; this deployment ends the hold`,
+      `this deployment ends the hold on service ${name}; tswarm had left its tasks unchanged since the recovery of the cluster, and now manages them again`,
     );
   return () => endHolds(connection, deployment.keptNames, deployment);
 }
@@ -79,7 +79,7 @@ function oldFilesRefusal(held: readonly HeldService[], plan: StackPlan): ClientE
   return new DetailedError(
     `nothing was changed: these files are older than the running version of ${nameList(names)}`,
     [
-      `The files match the state from which the cluster was recovered, but ${plan.stack} was changed later.`,
+      `The cluster was recovered from an older state, which your files match. The running tasks of ${plan.stack} have newer settings.`,
       "Deploy your newest files. The older files may undo later changes, such as a stricter allow list or a new password.",
     ],
     [["To go back anyway", tsctl("recovery release", ...names)]],

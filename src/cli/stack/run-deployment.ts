@@ -76,7 +76,7 @@ export async function carryOut(
   const { stack, origin } = plan;
   display.hasBegun = true;
   if (origin?.message && !changesServices(plan))
-    display.tell("--message is not recorded: no service changes, so there is no new release");
+    display.tell("--message is not recorded, because this deployment changes no service and so creates no release");
   const interrupt = new AbortController();
   const restore = terminal.onInterrupt(() => interrupt.abort());
   const cancel = new AbortController();
@@ -85,7 +85,7 @@ export async function carryOut(
     // SIGTERM often comes with a closed terminal, and the cancellation must survive that.
     terminal.outlastHangUp?.();
     display.tell(
-      `cancelling the deployment; any switch from an old service to its replacement${plan.rollsBack ? " or any migration" : ""} that has begun is finished first`,
+      `cancelling the deployment; if a service is being replaced${plan.rollsBack ? " or a migration is running" : ""}, tsctl finishes that step first`,
     );
     cancel.abort();
   });

@@ -100,7 +100,9 @@ function lacksSigner({ certificate, key, externalCas }: NewRoot): boolean {
  */
 function checkIsCurrentRoot({ rootCa }: Cluster, certificate: string): void {
   if (rootCa?.caCert.toString().trim() === certificate.trim()) return;
-  throw new UsageError("--ca-cert requires --ca-key or --external-ca, unless it is the current root CA");
+  throw new UsageError(
+    "--ca-cert requires --ca-key or --external-ca; the certificate is not the current root CA, so the cluster has no key to sign with",
+  );
 }
 
 /** Adds the new root to the specification. A root from the user is stored in it; to have the cluster make one, a counter is increased. */

@@ -111,6 +111,8 @@ function parsePool(text: string): string {
 function parseDataPathPort(text: string, flag: string): number {
   const port = parseWhole(text, flag);
   if (port !== 0 && (port < 1024 || port > 49_151))
-    throw new UsageError(`${flag}: "${text}" is not a port between 1024 and 49151, or 0 for 4789`);
+    throw new UsageError(
+      `${flag}: "${text}" is not a port between 1024 and 49151; choose a port in that range, or 0 for the default port 4789`,
+    );
   return port;
 }

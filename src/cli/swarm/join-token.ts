@@ -54,7 +54,7 @@ async function managerAddress(connection: Connection): Promise<string> {
   const chosen = managers.find(({ id }) => id === local?.nodeId) ?? managers.find((node) => node.managerStatus?.leader);
   if (!chosen)
     throw new CommandError(
-      "no manager in the cluster has an advertised address, so tsctl cannot show the command for joining",
+      "cannot show the command for joining, because no manager in the cluster has an advertised address; to print only the token, add --quiet",
     );
   return chosen.managerStatus!.addr;
 }

@@ -46,7 +46,7 @@ export async function waitForRotation(
   } catch (error) {
     if (!interrupt.signal.aborted) throw error;
     terminal.writeError(
-      'stopped waiting: the rotation continues in the background; to see the remaining nodes, run "tsctl node ls"\n',
+      'stopped waiting: the rotation continues in the background; to see which nodes still need a new certificate, run "tsctl node ls"\n',
     );
     return undefined;
   } finally {

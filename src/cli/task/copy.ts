@@ -115,13 +115,18 @@ export function parsePlaces(source: string, destination: string): readonly [Plac
   const parse = (text: string): Place => {
     const [, task, path = text] = /^([^./:][^/:]*):(.*)$/s.exec(text) ?? [];
     if (path === "") throw new UsageError(`no path in ${JSON.stringify(text)}; use PATH or TASK:PATH`);
-    if (text === "-") throw new UsageError('cp does not use standard input or output; use "tsctl exec" for that');
+    if (text === "-")
+      throw new UsageError(
+        'cp does not accept - for standard input or output; name a path, or pipe the data through "tsctl exec"',
+      );
     return task ? { task, path } : { path };
   };
   const from = parse(source);
   const to = parse(destination);
   if (from.task && to.task)
-    throw new UsageError("cannot copy from one task to another; if a local path contains a colon, write it as ./PATH");
+    throw new UsageError(
+      "cannot copy from one task to another; copy to this machine first, and from here to the other task; if you meant a local path that contains a colon, write it as ./PATH",
+    );
   if (!from.task && !to.task)
     throw new UsageError("no task specified: write the source or the destination as TASK:PATH");
   return [from, to];

@@ -19,14 +19,16 @@ const promote: Action = async (invocation) => {
   // A manager of an earlier release could only say that it does not know the call.
   if (!hasSinglePrimary(task.spec)) {
     throw new CommandError(
-      `cannot promote ${name}: its service does not have the label ${SINGLE_PRIMARY_LABEL}; without that label, every task that passes its primary check gets traffic`,
+      `cannot promote ${name}: its service does not have the label ${SINGLE_PRIMARY_LABEL}; without that label, no promotion is needed, because every task that passes its primary check gets traffic`,
     );
   }
   await connection.call(PrimariesService.promote, { taskId: task.id });
   const endMs = performance.now() + LIMIT_MS;
   while (readinessOf(await findTask(connection, task.id)) !== "primary") {
     if (performance.now() > endMs) {
-      throw new CommandError(`${name} was promoted, but has not passed its check within a minute; see "tsctl why"`);
+      throw new CommandError(
+        `${name} was promoted, but has not passed its primary check within a minute; the task gets no traffic as the primary until the check passes; for the cause, run "tsctl why"`,
+      );
     }
     await pause(POLL_MS);
   }

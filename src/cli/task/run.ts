@@ -52,7 +52,9 @@ const runInService: Action = async (invocation) => {
   const flags = new FlagReader(invocation.flags);
   const given = readCommand({ ...invocation, flags: withComposeTty(invocation.flags) }, undefined);
   if (given.command[0]?.startsWith("-") && args[1] !== "--") {
-    throw new UsageError(`${given.command[0]}: put flags before SERVICE, and -- before a command that begins with -`);
+    throw new UsageError(
+      `${given.command[0]}: this looks like a flag, but comes after the service; put flags of tsctl before the service; if it is part of the command, put -- before it`,
+    );
   }
   const entrypoint = flags.value("--entrypoint", parseEntrypoint);
   const command = [...(entrypoint ?? []), ...given.command];
@@ -113,7 +115,7 @@ async function findTarget(
   if (!isOfProject)
     flags.refuse(
       ["--write-volumes"],
-      'this flag works only for services of "tsctl up"; to write to the volumes of another service, use "tsctl exec"',
+      'this flag works only for services that were deployed with "tsctl up"; to write to the volumes of this service, use "tsctl exec"',
     );
   return { serviceId: service.id, spec: undefined, resolve: 0, name: serviceName(service), isOfProject };
 }

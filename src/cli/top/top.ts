@@ -39,7 +39,8 @@ const top: Action = async (invocation) => {
   const usage = await askForUsage(connection, snapshot, target, graphs, settings.waitTimeoutMs);
   if ((target?.kind === "task" ? usage.tasks : usage.nodes).length === 0) {
     throw new CommandError(
-      gapLines(usage).join("; ") || `task ${argument} has no samples of its CPU and memory use from the last hour`,
+      gapLines(usage).join("; ") ||
+        `task ${argument} has no samples of its CPU and memory use from the last hour; the task may have just started, or may not have run in that hour`,
     );
   }
 

@@ -24,11 +24,14 @@ export async function withAttachableNetworks(
   if (changed.length === 0) return stack;
   const names = shortList(changed);
   if (await canMakeAttachable(connection)) {
-    if (!flags.quiet) printNotes(terminal, [`${holder} mounts Docker's socket, so tsctl makes ${names} attachable for the containers that ${holder} starts`]);
+    if (!flags.quiet)
+      printNotes(terminal, [
+        `${holder} mounts Docker's socket, so tsctl makes ${names} attachable for the containers that ${holder} starts`,
+      ]);
     return stack;
   }
   printWarnings(terminal, [
-    `containers that ${holder} starts cannot join ${names}; a manager runs an older tswarm, which cannot make a network attachable; after the upgrade, run "tsctl up"`,
+    `containers that ${holder} starts cannot join ${names}; a manager runs an older tswarm, which cannot make a network attachable; after you have upgraded all managers, run "tsctl up"`,
   ]);
   return planAttachable(given, live, false).stack;
 }

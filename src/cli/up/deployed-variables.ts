@@ -62,7 +62,7 @@ export async function noteDeployment(
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
     printWarnings(terminal, [
-      `the variables were deployed, but the cluster could not record that: ${error.message}; the only effect is that "tsctl env ls" may still show them as waiting for "tsctl up"`,
+      `the stored variables were deployed, but could not be marked as deployed; ${error.message}; the only effect is that "tsctl env ls" may still show the variables as waiting for "tsctl up"`,
     ]);
   }
 }

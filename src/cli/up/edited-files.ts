@@ -63,7 +63,7 @@ export async function tellOfEditedFiles(invocation: Invocation, stack: string, r
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
     printWarnings(terminal, [
-      `your files could not be compared with the deployed ones; ${error.message}; only "tsctl up" applies edited files`,
+      `cannot check whether you have edited files since the last deployment; ${error.message}; this command does not apply such edits; to apply them, run "tsctl up"`,
     ]);
   }
 }

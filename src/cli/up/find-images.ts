@@ -79,7 +79,7 @@ export async function findImages(
       const { value: answer } = await terminal.input.bytes()[Symbol.asyncIterator]().next();
       if (!/^y(es)?$/i.test(String(answer).trim()))
         throw new CommandError(
-          'nothing was changed, because the nodes have no login for the registry; to deploy without sending your login, run "tsctl up --keep-images"',
+          'nothing was changed, because the nodes have no login for the registry; to copy the images into the cluster instead of sending your login, run "tsctl up --keep-images"',
         );
       agreed.add(domain);
     } else obstacles.push(`${need}; add --with-registry-auth to send your login to the cluster`);

@@ -59,7 +59,7 @@ export async function refuseForgottenFiles(
   }
   if (absent.length > 0 && !isAccepted)
     printWarnings(terminal, [
-      `the last "tsctl up" also read ${shortList(absent)}, which this checkout does not have; the settings from there are left out of this deployment`,
+      `the last "tsctl up" also read ${shortList(absent)}, which this checkout does not have; this deployment leaves out the settings of ${absent.length === 1 ? "that file" : "these files"}`,
     ]);
 
   // A file is remembered for as long as it matters to a service that this command leaves alone.
@@ -86,7 +86,11 @@ function refusal(lacking: readonly string[], effects: readonly FileEffect[] | un
   return new DetailedError(
     `nothing was changed: the last "tsctl up" read ${fact}`,
     [
-      ...(effects ? lines : [`The project cannot be read with ${them} now, so the changes are unknown.`]),
+      ...(effects
+        ? lines
+        : [
+            `tsctl cannot show what this command would change, because the project now fails to load ${lacking.length > 0 ? `with ${them} included` : "in the former order"}.`,
+          ]),
       ...(more > 0 ? [`Other services that would change: ${more}.`] : []),
       `If you mean to ${intent}, add --accept-defaults.`,
     ],

@@ -35,7 +35,7 @@ const kill: Action = async (invocation) => {
   // After Compose's plain kill the containers stay down, and a script may rely on that to touch their data.
   if (!signal)
     throw new UsageError(
-      'kill needs a signal, because the cluster replaces a killed task at once; to kill the tasks anyway, add -s SIGKILL; to keep a service down, run "tsctl stop SERVICE"',
+      'kill has no default signal; unlike with Compose, a killed task does not stay down, because the cluster replaces it at once; to kill the tasks anyway, add -s SIGKILL; to keep a service down, run "tsctl stop SERVICE"',
     );
   const { stack, connection, services, named } = await openOwnProject(invocation, 'use "tsctl exec TASK kill -HUP 1"');
   const running = (await listTasks(connection, { labels: { [STACK_LABEL]: stack } })).filter(
@@ -70,7 +70,7 @@ const kill: Action = async (invocation) => {
   printChanged(invocation, reached, "name");
   if (ends && reached.length > 0)
     printWarnings(invocation.terminal, [
-      `the cluster replaces each task that ${signal} ends; to keep a service down, run "tsctl stop SERVICE"`,
+      `if ${signal} ends a task, the cluster starts a new task in its place; to keep a service down, run "tsctl stop SERVICE"`,
     ]);
   if (failures.size > 0) throw new CommandError(`${signal} was not sent to ${shortList([...failures.values()])}`);
 };

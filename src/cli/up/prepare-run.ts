@@ -77,7 +77,7 @@ class OneOffRun {
     if (plan?.isBegun) throw new CommandError(`nothing was changed: ${UNFINISHED_TAKEOVER}`);
     if (plan) {
       throw new CommandError(
-        `nothing was changed: docker compose manages ${whole.name} on node ${plan.node}; use "docker compose run" there, or take the project over first with "tsctl up"`,
+        `nothing was changed: the project ${whole.name} still runs under docker compose on node ${plan.node}; use "docker compose run" on that node, or first move the project to tswarm with "tsctl up"`,
       );
     }
     const needed = selectServices(whole, [this.key], this.flags);

@@ -66,7 +66,11 @@ export async function openProject(invocation: Invocation, advice: string): Promi
     throw new UsageError(
       `there is no Compose project here; go to the project's folder, or add -p NAME; outside a project, ${advice}`,
     );
-  if (!project) flags.refuse(["--profile"], "needs the project's files; go to the project's folder, or use --file");
+  if (!project)
+    flags.refuse(
+      ["--profile"],
+      "this flag needs the project's Compose files, which are not here; go to the project's folder, or use --file",
+    );
   const connection = await invocation.connect();
   const inStack = await listServices(connection, { labels: { [STACK_LABEL]: stack } });
   const underCompose = inStack.length === 0 ? await runningUnderCompose(connection, stack) : undefined;
@@ -126,7 +130,7 @@ export async function openOwnProject(invocation: Invocation, advice: string): Pr
     throw new CommandError(`the stack ${stack} was not made by "tsctl up"; for such a stack, ${advice}`);
   if (!hasFiles && services.length > 1)
     printWarnings(invocation.terminal, [
-      "the project's Compose files are not here, so the services are not handled in the order of depends_on",
+      "the project's Compose files are not here, so the services are not handled in the order of depends_on; if the order matters, run the command in the project's folder",
     ]);
   return { ...project, services: inStartOrder(services) };
 }

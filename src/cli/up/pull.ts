@@ -74,7 +74,7 @@ const pull: Action = async (invocation) => {
         use,
         pulled
           ? `pulled ${shortReference(pulled.image)}`
-          : `the next "tsctl up" deploys ${text} as it was last pushed to the cluster`,
+          : `nothing to pull, because ${text} is stored in the cluster; the next "tsctl up" deploys the version that was pushed last`,
       );
       if (!running) return;
       const next = { replaces: running.image, pulled };

@@ -18,7 +18,9 @@ export function withScales(stack: Stack, flags: FlagReader): Stack {
     const error = (reason: string) => new UsageError(`--scale ${argument}: ${reason}`);
     if (!service) throw error(`this command deploys only ${shortList(stack.services.map((one) => one.name))}`);
     if (service.spec.mode?.$case !== "replicated")
-      throw error(`${name} is global or a job, which --scale cannot change; change its deploy section in the file`);
+      throw error(
+        `cannot scale ${name}, because it is a global service or a job; change its deploy section in the Compose file instead`,
+      );
     // The name of such a volume has the slot only if the file asks for several replicas.
     const ofFirst = mountsOf(service.spec).find(({ source }) => source.startsWith(`${nameOf(service)}.1--`));
     if (ofFirst && replicas > 1) {
@@ -26,7 +28,9 @@ export function withScales(stack: Stack, flags: FlagReader): Stack {
       throw error(`the replicas would share the volume at ${ofFirst.target}; ${remedy}`);
     }
     if ((wanted.get(sandboxOf(service)) ?? replicas) !== replicas)
-      throw error("services that share a network by network_mode need the same number of replicas");
+      throw error(
+        "services that share a network by network_mode need the same number of replicas; give them the same number, or scale only one of them, which scales the others too",
+      );
     wanted.set(sandboxOf(service), replicas);
   }
   const services = stack.services.map((one) => {

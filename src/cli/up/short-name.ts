@@ -36,7 +36,7 @@ export class ShortNames {
       if (!(error instanceof ClientError)) throw error;
       if (!this.options.isQuiet)
         printWarnings(this.caller.terminal, [
-          `names of services need the project's prefix here, because the project cannot be read; ${error.message}`,
+          `short service names do not work here, because the Compose project cannot be read; ${error.message}; use the full name, as in PROJECT_SERVICE`,
         ]);
       return undefined;
     });

@@ -45,11 +45,11 @@ export async function checkTasksMayEnd(
   const remedy = 'set stop_grace_period in the file, and run "tsctl up"';
   if (shorter.length > 0)
     throw new CommandError(
-      `-t: ${shortList(shorter)} would be killed before ${seconds} s have passed; tsctl uses stop_grace_period, and cannot extend it with -t; leave out -t, or ${remedy}`,
+      `-t: ${shortList(shorter)} would be killed before ${seconds} s have passed; tsctl always waits only for the stop_grace_period of a service, which -t cannot extend; nothing was stopped; leave out -t, or ${remedy}`,
     );
   if (longer.length > 0)
     printWarnings(terminal, [
-      `-t has no effect, so ${shortList(longer)} may take longer to stop; to shorten the wait, ${remedy}`,
+      `-t has no effect, so ${shortList(longer)} may take longer to stop; tsctl always waits up to the stop_grace_period of a service; to shorten the wait, ${remedy}`,
     ]);
   if (!flags.isSet("--drop-image-volumes")) await refuseReplacement(connection, stack, ending);
 }

@@ -53,7 +53,7 @@ const stop: Action = async (invocation) => {
     const left = named.length > 0 ? [] : services.filter((one) => !chosen.includes(one) && isUp(one));
     if (left.length > 0)
       display.warn(
-        `these services were not stopped, because their profile is not enabled or they are not in the Compose files: ${shortList(left.map(({ name }) => name))}`,
+        `these services were not stopped, because their profile is not enabled or they are not in the Compose files: ${shortList(left.map(({ name }) => name))}; to stop such a service, name it`,
       );
     if (open.length === 0)
       display.conclude(`nothing to stop${before.services.size === 0 ? `: there is no stack ${stack}` : ""}`);

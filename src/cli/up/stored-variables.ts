@@ -56,7 +56,7 @@ export async function withStoredVariables(
   const withheld = names.filter((name) => !Object.hasOwn(values, name));
   if (deploys && withheld.length > 0) {
     throw new DetailedError(`nothing was changed: this certificate cannot read the variables of ${given.name}`, [
-      "Use a certificate with full access. With a limited certificate, add --images-only.",
+      "Use a client certificate with full access, or add --images-only to deploy only new images with this certificate.",
     ]);
   }
   if (names.length === 0) return { ...none, version };
@@ -194,7 +194,9 @@ function refuseDifferences({ flags }: Invocation, project: ComposeProject, local
       ...(names.length > 5 ? [`All that differ: ${names.join(", ")}.`] : []),
       `To deploy the stored ${values}, remove ${lines} from ${file}.`,
       ...(isNamed
-        ? [`If ${file} belongs to another copy of the project, import the file into that copy, and delete the file.`]
+        ? [
+            `If ${file} is meant for a deployment under another project name, store its values for that project with "tsctl env import", and then delete the file.`,
+          ]
         : []),
     ],
     [

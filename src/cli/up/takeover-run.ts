@@ -86,11 +86,15 @@ export function aroundTakeover(
       display.conclude(RESTORED);
     } else if (outcome === ExitCode.success) {
       await finish();
-      display.tell(`remove the old containers on ${plan.node} with "docker compose down", without -v`);
       display.tell(
-        `"docker compose up" will fail on that node unless you first run "tsctl down", because tswarm now uses the containers' names`,
+        `remove the old containers on ${plan.node} with "docker compose down"; do not add -v, which deletes volumes that the services now use`,
       );
-      display.tell(`the services can run only on ${plan.node} until the next "tsctl up"`);
+      display.tell(
+        `"docker compose up" now fails on ${plan.node}, because tswarm uses the same container names; if you ever go back to docker compose, first run "tsctl down"`,
+      );
+      display.tell(
+        `for now the services can run only on ${plan.node}; the next "tsctl up" lets them run on other nodes too`,
+      );
     }
     return outcome;
   };

@@ -37,7 +37,7 @@ export async function withUnapplied(
   const found = compare(request, { services, networks, configs }, chosen);
   if (found instanceof ClientError) {
     printWarnings(terminal, [
-      `the settings other than images were not compared with the running services: ${found.message}; this does not stop the deployment, which changes only images`,
+      `cannot check whether your files also change settings that --images-only does not apply; ${found.message}; the deployment of the images goes on`,
     ]);
     return run;
   }

@@ -134,7 +134,7 @@ async function pendingForOperation({ connection, node }: HostUpgrade): Promise<P
   if (goal === undefined) return undefined;
   return {
     goal,
-    problem: `${goal} has not ended, and would fail if the upgrade restarted tswarmd now; wait until it has ended, or cancel it`,
+    problem: `${goal} is still running, and would fail if the upgrade restarted tswarmd now; wait for that operation to end, or cancel the operation`,
   };
 }
 

@@ -108,7 +108,7 @@ const upgrade: Action = async (invocation) => {
           terminal.writeError(`\n${problemsText([about(node.name).error("failed", text)])}`);
           await restorePeriod().catch(({ message }: Error) =>
             printWarnings(terminal, [
-              `cannot reset the heartbeat period, which the upgrade had lengthened to 40 s; ${message}; until the upgrade is run again, failed hosts are noticed late`,
+              `cannot reset the heartbeat period, which the upgrade had lengthened to 40 s; ${message}; with that period, the cluster takes longer to notice a failed host; to reset the period, run the upgrade again`,
             ]),
           );
           throw new CommandError("the upgrade has stopped; run the same command again to continue");

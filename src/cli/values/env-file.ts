@@ -44,7 +44,9 @@ export function readEnvFile(
       fail("is not NAME=VALUE: the name is empty or contains whitespace");
     const value = given ?? ownEnv[name];
     if (value === undefined) {
-      fail("has no = and is not a variable in tsctl's environment; values cannot span lines, even in quotes");
+      fail(
+        "has no =, and does not name a variable that is set in your shell; write NAME=VALUE on one line; values cannot span lines, even in quotes",
+      );
     } else env.set(name, value);
   }
   return [...env].map(([name, value]) => `${name}=${value}`);

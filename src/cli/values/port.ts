@@ -37,7 +37,9 @@ export function parseAskedPorts(text: string, flag: string): AskedPort[] {
 export function parsePublish(text: string, flag: string): PortConfig[] {
   const ports = parseAskedPorts(text, flag);
   if (ports.every(({ address = "" }) => isEveryAddress(address))) return ports.map(withoutAddress);
-  throw new UsageError(`${flag}: "${text}" has an address, which is not supported here`);
+  throw new UsageError(
+    `${flag}: "${text}" has a host IP address, which this flag does not support; leave out the address`,
+  );
 }
 
 function parseLong(text: string, errors: PortErrors): AskedPort[] {

@@ -28,7 +28,7 @@ const createVolume: Action = async (invocation) => {
   const ignored = Object.keys(draft.labels).find(isBackupLabel);
   if (ignored !== undefined) {
     throw new UsageError(
-      `--label: ${ignored} has no effect here; set it on the service, or as volume-label of its mount`,
+      `--label: ${ignored} has no effect here, so the volume was not created; set the label on the service that uses the volume, or with volume-label in that service's --mount`,
     );
   }
   const wanted = flags.value("--node", nonEmpty);
@@ -41,7 +41,7 @@ const createVolume: Action = async (invocation) => {
   printWarnings(terminal, labelWarnings("volume", draft.labels));
   if (pin?.nodeId && pin.nodeId !== node.id) {
     printWarnings(terminal, [
-      `volume ${name} is pinned to node ${pin.nodeName}, so tasks do not use this copy; to move the data here, use "tsctl volume move"; to use this copy instead, use "tsctl volume pin"`,
+      `volume ${name} is pinned to node ${pin.nodeName}, so tasks do not use the copy on node ${nodeName(node)}; to move the data to ${nodeName(node)}, use "tsctl volume move"; to switch tasks to that copy without moving the data, use "tsctl volume pin"`,
     ]);
   }
   if (settings.format === "json") printJson(invocation, [{ id: made, name: made, node: nodeName(node) }]);

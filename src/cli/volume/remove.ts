@@ -57,7 +57,7 @@ async function forgetCopy({ terminal }: Invocation, connection: Connection, volu
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
     printWarnings(terminal, [
-      `volume ${name} was removed, but may still be pinned (${error.message}); to let tasks start without it, run "tsctl volume release ${name}"`,
+      `volume ${name} was removed, but may still be pinned to its node; ${error.message}; if tasks wait for the removed volume and may start with an empty one, run "tsctl volume release ${name}"`,
     ]);
   }
 }
