@@ -66,7 +66,10 @@ export async function whyNoManager(
 
 /** Returns the error that follows the output when the manager answered without a quorum, so that the output may be stale. */
 export function staleError(staleMs: number, nowMs: number, isExplained = false): CommandError {
-  if (isExplained) return new CommandError("the managers have had no leader, so this diagnosis is incomplete");
+  if (isExplained)
+    return new CommandError(
+      "this diagnosis is incomplete, because the managers have had no leader; run the command again when more than half of the managers are online",
+    );
   const since = utcText(nowMs - staleMs);
   return new CommandError(
     `the managers have had no leader for at least ${humanDuration(staleMs)}; the output shows the state at ${since}; nothing can be changed until more than half of the managers are online; to find out what to do, run "tsctl why"`,

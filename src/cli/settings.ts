@@ -210,7 +210,10 @@ export function requireThisNode(control: SocketAddress): asserts control is Sock
     const login = sshCommand(control.hosts[0]!);
     throw new UsageError(`this command must be run on the host itself: log in with "${login}", and run it there`);
   }
-  if (process.platform !== "linux") throw new CommandError("this command needs a Linux node; run it on the host");
+  if (process.platform !== "linux")
+    throw new CommandError(
+      "this command works only on the Linux host of a node; log in to that host, and run the command there",
+    );
   const text = formatSocketAddress(control);
   throw new UsageError(
     `this command only works on the local node, but ${text} is not a unix socket; omit --socket, or use --context default`,

@@ -39,13 +39,13 @@ const EDITS: readonly (readonly [object, object, Record<string, string> | RegExp
   [
     { allowTo: ["public"] },
     { allowToRm: ["public"] },
-    /^--allow-to-rm: the allow list would be empty: add --allow-to-add none .* --label-rm tswarm.allow-to /,
+    /^--allow-to-rm: the allow list would be empty; to allow nothing, add --allow-to-add none; .* --label-rm tswarm.allow-to$/,
   ],
-  [{ allowFrom: ["10.0.0.1"] }, { allowFromRm: ["10.0.0.1"] }, /^--allow-from-rm: the allow list would be empty: /],
+  [{ allowFrom: ["10.0.0.1"] }, { allowFromRm: ["10.0.0.1"] }, /^--allow-from-rm: the allow list would be empty; /],
   [
     { allowFrom: ["none:80,10.0.0.1:5432"] },
     { allowFromRm: ["10.0.0.1:5432"] },
-    /empty for port 5432\/tcp, .*: add --allow-from-add none:5432\/tcp /,
+    /empty for port 5432\/tcp, .*; to allow nothing, add --allow-from-add none:5432\/tcp; /,
   ],
   [
     { allowFrom: ["10.0.0.0/24"] },

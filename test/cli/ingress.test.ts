@@ -122,7 +122,10 @@ test("the senders of the PROXY protocol reach the nodes, and outlast a client th
   t.regex((await from("::/0")).stderr, /would let every client forge its address/);
   t.deepEqual(await stored(), senders);
   const { stderr } = await from("127.0.0.0/8,172.16.0.0/12");
-  t.regex(stderr.replace(/\s+/g, " "), /covers .*host2.* the gateway subnet 172.18.0.0\/16 .*they can forge/);
+  t.regex(
+    stderr.replace(/\s+/g, " "),
+    /includes addresses .*host2.* the gateway subnet 172.18.0.0\/16\).*a task can forge/,
+  );
   t.is((await from("")).status, 0);
   t.is(nodes[1].configs.at(-1)!.proxyProtocol, undefined);
 });
@@ -307,7 +310,8 @@ shop.test/api   api                 0          0        0   none
   t.is(await output("ingress", "ls", "-q"), "shop.test\nshop.test/api\n");
   t.is(await output("ingress", "ls", "--format", "{{.Service}}={{.Weight}}"), "web=9\ncanary=1\napi=100\n");
 
-  const refusal = "tsctl: shop.test would no longer be served; use --force to disable the HTTPS proxy anyway\n";
+  const refusal =
+    "tsctl: the HTTPS proxy was not disabled, because shop.test would no longer be served; use --force to disable the HTTPS proxy anyway\n";
   t.like(await tsctl("ingress", "disable"), { status: 1, stderr: refusal });
   t.true(nodes[0].isServing);
   await output("ingress", "disable", "--force");

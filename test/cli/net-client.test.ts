@@ -144,7 +144,7 @@ const INCIDENTS: Readonly<Record<string, readonly [Incident, RegExp]>> = {
   "a tunnel that loses the answers": [{ remote: {}, reports: { h2: { tcpLosses: [{ peerId: idOf("h1") }] } } }, /^tunnel failed: from h2 to h1: TCP is lost/],
   "a tunnel that loses large packets": [{ remote: {}, reports: { h1: { blackHoles: [{ peerId: idOf("h2"), networkId: "mesh", mtu: 1450 }] } } }, /^tunnel failed: .* 1450 bytes are lost/],
   "a fault in a tunnel that is not on the way": [{ reports: { h1: { tcpLosses: [{ peerId: idOf("h2") }] } } }, /^$/],
-  "a node that knows no backend": [{ answer: { mesh: { backends: [] } } }, /^path failed: the node has no task of web/],
+  "a node that knows no backend": [{ answer: { mesh: { backends: [] } } }, /^path failed: the routing mesh on .* has no task of web/],
   "a node that does not name its backends": [{ answer: { mesh: undefined } }, /^path unknown/],
   "a full conntrack table": [{ reports: { h1: { conntrack: FULL } } }, /^kernel failed: the conntrack table of h1 is full/],
   "a full table on a host that only bridges": [{ remote: {}, reports: { h2: { conntrack: FULL } } }, /^$/],

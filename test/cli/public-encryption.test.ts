@@ -67,5 +67,7 @@ test("doctor warns of what is unencrypted, only where the data path has a public
     "warn: 1 network is not encrypted (back)",
   ]);
   t.deepEqual(found("ipsec", [open], network("ingress", { encrypted: "" })), ["pass: all networks are encrypted"]);
-  t.deepEqual(found("pending", [open]), ["warn: setup has not chosen the encryption of networks yet"]);
+  t.deepEqual(found("pending", [open]), [
+    "warn: setup was interrupted before it decided whether new networks are encrypted by default",
+  ]);
 });

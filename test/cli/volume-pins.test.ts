@@ -150,7 +150,7 @@ test("doctor lists the volumes and services that need the operator", async (t) =
       "warn: volume lost is on node host4, which was removed",
       "warn: volume rows is on node host2, which is drained",
       "warn: an older tswarm runs on host2; while such a manager is the leader, the cluster ignores pinned volumes, schedules, backups, routes and the addresses of published ports",
-      "warn: an update of web runs two tasks on one volume",
+      "warn: an update of web starts the new task before it stops the old one, so two tasks can write to one volume at the same time",
     ],
   );
 });

@@ -140,7 +140,10 @@ test.serial("one command brings back a project with a database, a folder and a s
 
   await cluster.stopDaemon("host2", "SIGKILL");
   await cluster.until("host2 is down", () => /host2 +Down/.test(cluster.control(["node", "ls"])));
-  t.regex(await tsctl(t, 1, "node retire --restore --yes host2"), /the host of host2 still answers probes/);
+  t.regex(
+    await tsctl(t, 1, "node retire --restore --yes host2"),
+    /host2 is down, but its host still answers on the network/,
+  );
 
   await cluster.powerOff("host2");
   await untilSilent("host2");

@@ -39,7 +39,7 @@ test("one command moves a manager's volume, demotes it, lets it leave and drops 
     t.is(stdout, "host3\n");
     t.log(stderr);
     t.regex(stderr, /volume data moves to (host\d);.*volume data is now on node \1/s);
-    t.regex(stderr, /2 managers survive no more failures than 1/);
+    t.regex(stderr, /2 managers are left/);
     t.notRegex(control("node ls"), /host3/);
     t.deepEqual(JSON.parse(readFileSync(file, "utf8")).contexts.shop, {
       socket: "ssh://host1",

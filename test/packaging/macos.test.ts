@@ -62,7 +62,13 @@ test("on macOS every command works, or says in a line what it needs", async (t) 
 
 test("the commands of a node say that they need Linux, or on which host to run them", (t) => {
   for (const { status, stderr } of runAll(t, OF_A_NODE)) {
-    t.deepEqual([status, stderr], [1, "tsctl: this command needs a Linux node; run it on the host\n"]);
+    t.deepEqual(
+      [status, stderr],
+      [
+        1,
+        "tsctl: this command works only on the Linux host of a node; log in to that host, and run the command there\n",
+      ],
+    );
   }
   for (const { stderr } of runAll(t, OF_A_NODE, { TSWARM_HOST: "ssh://anna@a:23" })) {
     t.regex(stderr, /^tsctl: this command must be run on the host itself: log in with "ssh -p 23 anna@a"/);

@@ -41,7 +41,7 @@ export function assessEncryption(
     return [
       warning(
         "pending",
-        "setup was interrupted before it chose the encryption of networks",
+        "setup was interrupted before it decided whether new networks are encrypted by default",
         'run the same "tsctl setup" again',
       ),
     ];

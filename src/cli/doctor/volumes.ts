@@ -86,6 +86,10 @@ function checkStartFirst({ startFirstServices }: Pins): readonly DoctorFinding[]
   const { warning } = about("start-first", { describe: "no update runs two tasks on one writable volume" });
   return startFirstServices.map((service) => {
     const advice = say`run "tsctl service update --update-order stop-first ${service}"; if two tasks may share the volume, use "--label-add ${AT_MOST_ONE_LABEL}=false" instead; in a stack, set deploy.update_config.order or deploy.labels in the Compose file`;
-    return warning("two-writers", say`an update of ${service} runs two tasks on one volume`, advice);
+    return warning(
+      "two-writers",
+      say`an update of ${service} starts the new task before it stops the old one, so two tasks can write to one volume at the same time`,
+      advice,
+    );
   });
 }

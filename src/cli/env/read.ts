@@ -35,7 +35,8 @@ export const ENV_GET_COMMAND: CommandDefinition = {
   configure: addProjectFlag,
   async run(invocation) {
     const name = invocation.args[0]!;
-    if (!isVariableName(name)) throw new UsageError("the argument is not the name of a variable, such as DB_PASSWORD");
+    if (!isVariableName(name))
+      throw new UsageError("the argument is not a valid variable name; give only the name, such as DB_PASSWORD");
     const project = await projectName(invocation);
     const { values } = await readStoredVariables(await invocation.connect(), project, { names: [name] });
     if (!Object.hasOwn(values, name)) {

@@ -43,7 +43,7 @@ export async function importedValues({ terminal }: Invocation, file: string): Pr
   // The name after such a dollar is often the rest of a password.
   if (unset.size > 0) {
     throw new UsageError(
-      `a value in ${shown} has a $ before a variable that is not set; to keep the $ as it is, put the value in single quotes`,
+      `nothing was imported, because a value in ${shown} refers with $ to a variable that is not set; if the $ is part of the value, as in a password, put the value in single quotes`,
     );
   }
   const kept = Object.keys(all).filter(choosesProject);

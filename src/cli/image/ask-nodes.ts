@@ -51,7 +51,9 @@ async function ask(node: Node, name: string, call: (nodeId: string) => Promise<A
   if (isDockerNode(node.description))
     throw new ClientError(`node ${name} runs Docker instead of tswarm; use the docker command on that host`);
   if (!hasFeature(node.description, "image-access"))
-    throw new ClientError(`node ${name} runs an older tswarm; to upgrade the cluster, run "tsctl upgrade"`);
+    throw new ClientError(
+      `node ${name} runs an older tswarm, which cannot list or remove images for tsctl; to upgrade the cluster, run "tsctl upgrade"`,
+    );
   try {
     return await call(node.id);
   } catch (error) {

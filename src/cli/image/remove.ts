@@ -12,7 +12,7 @@ export const IMAGE_RM_COMMAND: CommandDefinition = {
     await connection.call(ClusterImagesService.remove, { name }).catch(explainOlderLeader);
     if (image?.services.length)
       terminal.writeError(
-        `the name was removed, but the cluster keeps the image as long as it is used by ${image.services.join(", ")}\n`,
+        `the image name ${name} was removed, but the cluster keeps the image as long as it is used by ${image.services.join(", ")}\n`,
       );
     return { id: image?.digest ?? "", name };
   }),

@@ -36,12 +36,14 @@ export async function checkAccessLog({ terminal }: Invocation, connection: Conne
   const { settings, proxies } = await requireIngress(connection);
   if (!settings?.logsAccess) {
     throw new CommandError(
-      "the access log is still off, since the leader runs an earlier release; upgrade all managers",
+      "the access log is still off, because the leading manager runs an earlier release of tswarm; upgrade all managers, then run this command again",
     );
   }
   const older = (await listNodes(connection)).filter(
     ({ id, description }) => proxies.some(({ nodeId }) => nodeId === id) && !hasFeature(description, "route-rules"),
   );
   if (older.length === 0) return;
-  printWarnings(terminal, [`no access log is written on ${nameList(older.map(nodeName))}; upgrade tswarm there`]);
+  printWarnings(terminal, [
+    `no access log is written on ${nameList(older.map(nodeName))}, where tswarm is too old for the access log; to upgrade the cluster, run "tsctl upgrade"`,
+  ]);
 }

@@ -15,7 +15,9 @@ const disableIngress: Action = async (invocation) => {
   await changeIngress(connection, (settings, { routes }) => {
     if (settings.isEnabled && routes.length > 0 && !flags.isSet("--force")) {
       const hosts = nameList([...new Set(routes.map(({ route }) => route?.host ?? ""))]);
-      throw new CommandError(`${hosts} would no longer be served; use --force to disable the HTTPS proxy anyway`);
+      throw new CommandError(
+        `the HTTPS proxy was not disabled, because ${hosts} would no longer be served; use --force to disable the HTTPS proxy anyway`,
+      );
     }
     return { ...settings, isEnabled: false };
   });
@@ -23,7 +25,7 @@ const disableIngress: Action = async (invocation) => {
   const status = isDetached ? await requireIngress(connection) : await waitForProxies(invocation);
   if (status.settings?.isEnabled)
     throw new CommandError(
-      "the HTTPS proxy is not disabled, because another client has enabled the HTTPS proxy meanwhile",
+      'the HTTPS proxy was disabled, but another user or script enabled it again while this command ran; to see the current settings, run "tsctl ingress inspect"',
     );
   if (!isDetached && status.stopping.length > 0) {
     printLaggards(invocation, status);

@@ -33,7 +33,9 @@ const enableIngress: Action = async (invocation) => {
   const change = await changeIngress(connection, (stored) => {
     const settings = { ...stored, ...named, dns: changedDns(stored.dns, namedDns), isEnabled: true };
     if (settings.email !== "" || !(settings.acmeDirectory || settings.dns?.provider)) return settings;
-    throw new UsageError("--email is required for certificates by ACME; it is the contact of the cluster's account");
+    throw new UsageError(
+      "--email is required to get certificates from an ACME authority such as Let's Encrypt; the address becomes the contact of the cluster's account with that authority",
+    );
   });
   if (change.after.dns?.provider && !change.before.dns && !(await requireIngress(connection)).settings?.dns) {
     throw new CommandError(
@@ -57,7 +59,7 @@ const enableIngress: Action = async (invocation) => {
   const { settings, proxies } = status;
   if (!settings?.isEnabled)
     throw new CommandError(
-      "the HTTPS proxy is not enabled, because another client has disabled the HTTPS proxy meanwhile",
+      'the HTTPS proxy was enabled, but another user or script disabled it again while this command ran; to see the current settings, run "tsctl ingress inspect"',
     );
   if (proxies.length === 0) {
     const wanted = settings.constraints.join(" and ") || "its constraints";

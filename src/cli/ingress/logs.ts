@@ -39,7 +39,7 @@ const ingressLogs: Action = async (invocation) => {
   if (!status.settings?.isEnabled || !status.settings.logsAccess) {
     // A node keeps its files, and one that is named is asked for them.
     if (follows || named.length === 0) throw new CommandError(`the access log is off: ${TURN_ON}`);
-    warn("the access log is off, so these lines are old");
+    warn("the access log is off, so only requests from before it was turned off are shown");
   }
   const isJson = settings.format === "json";
   const show = async (texts: readonly string[]) => {

@@ -95,7 +95,7 @@ async function change(invocation: Invocation, name: string, write: () => Promise
   if (!isDetached && laggards(status).length > 0) {
     printLaggards(invocation, status);
     throw new CommandError(
-      `the change of policy ${name} is stored, but the HTTPS proxy does not apply it on every node; see "tsctl ingress inspect"`,
+      `the change of policy ${name} is stored, but some nodes of the HTTPS proxy have not applied the change yet; see "tsctl ingress inspect"`,
     );
   }
   if (invocation.settings.format === "json") printJson(invocation, { name });

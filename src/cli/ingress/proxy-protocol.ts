@@ -19,7 +19,7 @@ export async function checkSenders({ terminal }: Invocation, connection: Connect
   const senders = (await requireIngress(connection)).settings?.proxyProtocol?.senders;
   if (!senders) {
     throw new CommandError(
-      "the PROXY protocol is still off, since the leader runs an earlier release; upgrade all managers",
+      "the PROXY protocol is still off, because the leading manager runs an earlier release of tswarm; upgrade all managers, then run this command again",
     );
   }
   const isCovered = (text: string): boolean => {
@@ -31,6 +31,6 @@ export async function checkSenders({ terminal }: Invocation, connection: Connect
   const covered = [...nodes.map(nodeName).sort(), ...(isCovered(bridge) ? [`the gateway subnet ${bridge}`] : [])];
   if (covered.length === 0) return;
   printWarnings(terminal, [
-    `--proxy-protocol-from covers ${nameList(covered)}; the proxy takes tasks there for a load balancer, so they can forge their address, and their requests without the PROXY header fail; name only the load balancer's addresses`,
+    `--proxy-protocol-from includes addresses that the cluster's own tasks connect from (${nameList(covered)}); the HTTPS proxy treats those tasks as a load balancer, so a task can forge its client address; ordinary requests from those tasks fail, because they have no PROXY header; list only the load balancer's addresses in --proxy-protocol-from`,
   ]);
 }

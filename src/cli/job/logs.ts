@@ -23,7 +23,10 @@ const runLogs: Action = async (invocation) => {
       `job ${name} has no run ${number}; to list the runs that are kept, run "tsctl job runs ${name}"`,
     );
   const { taskIds } = run;
-  if (taskIds.length === 0) throw new CommandError(`run ${run.number} of job ${name} has no tasks, and so no logs`);
+  if (taskIds.length === 0)
+    throw new CommandError(
+      `run ${run.number} of job ${name} has no logs, because the cluster has no task of that run; to see how the run ended, run "tsctl job runs ${name}"`,
+    );
   const tasks = (await listTasks(connection, { serviceIds: [serviceId] })).filter(({ id }) => taskIds.includes(id));
   return showLogs(invocation, flags, connection, { selector: { serviceIds: [], nodeIds: [], taskIds }, tasks });
 };

@@ -16,7 +16,7 @@ export async function thisHost({ connectNode, terminal, settings }: Invocation):
   const daemon = await daemonInfo(await connectNode());
   if (daemon?.engineSocket === "off") {
     throw new CommandError(
-      "tswarmd runs with --engine-socket off, so this host has no Docker Engine to move from or to",
+      "cannot migrate this host, because tswarmd runs with --engine-socket off and so does not use the Docker Engine; to migrate, restart tswarmd without that setting",
     );
   }
   const chosen = /^unix:\/\/(.+)$/.exec(terminal.env.DOCKER_HOST ?? "")?.[1];
@@ -27,6 +27,6 @@ export async function thisHost({ connectNode, terminal, settings }: Invocation):
   if (kind) throw new CommandError(unsupportedText(kind));
   // Only tswarmd knows whether the host has moved, or is between the two sides.
   throw new CommandError(
-    `cannot tell whether this host has moved, because the Docker Engine is in no swarm, and ${NO_DAEMON}`,
+    `cannot tell whether this host has already moved to tswarm; the Docker Engine is in no swarm, so only tswarmd can tell; ${NO_DAEMON}`,
   );
 }

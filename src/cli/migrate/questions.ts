@@ -29,10 +29,11 @@ export async function tokenSource({ flags, terminal }: Invocation): Promise<() =
   return once(async () => {
     if (!terminal.input.isTerminal) {
       throw new FatalError(
-        `a worker needs the manager join token to move; ${where}; then give the token with --token-file`,
+        `a worker needs the manager join token to move, because the move uses the rights of a manager; ${where}; then pass the token to this command with --token-file`,
       );
     }
-    terminal.writeError("A worker needs the manager join token to move. A manager shows it with\n");
+    terminal.writeError("Moving this worker needs the rights of a manager, and so the manager join token.\n");
+    terminal.writeError("To print the token, run one of these commands on a manager:\n");
     terminal.writeError('"docker swarm join-token -q manager" or "tsctl join-token -q manager".\n');
     return checkedJoinToken(await terminal.readSecret("Enter manager join token: "));
   });

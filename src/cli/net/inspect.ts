@@ -51,7 +51,7 @@ export const inspectNet: Action = async (invocation) => {
   const { id, name, networkId, serviceId, title, isNodeLocal } = await findTarget(connection, argument);
   if (isNodeLocal) {
     throw new CommandError(
-      `network ${name} cannot be inspected, because it is local to each node; the cluster does not manage its kernel state`,
+      `network ${name} cannot be checked, because it is local to each node and not managed by the cluster; to see its settings, run "tsctl network inspect ${name}"`,
     );
   }
   if (flags.isSet("--watch")) {

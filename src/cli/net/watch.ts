@@ -38,7 +38,9 @@ export async function watchConnections(invocation: Invocation, id: string, name:
   const connection = await invocation.connect();
   const objects = snapshotOf(await listFacts(connection));
   if (objects.tasksByService.get(id)?.some((task) => !hasEnded(task) && networkOfNode(task) === "host")) {
-    throw new CommandError(`cannot watch service ${name}, because it uses the host's network`);
+    throw new CommandError(
+      `cannot watch service ${name}, because it uses the host's network, where its connections cannot be told from those of the host`,
+    );
   }
   const watch = new Watch(invocation, connection, objects);
   const { signal } = watch.end;

@@ -91,7 +91,7 @@ async function moveAll(
     if (next === undefined) return;
     if (tried.has(next))
       throw new ClientError(
-        `volume ${next} was moved, but is now pinned to this node again; to see where the volume is, run "tsctl volume ls"`,
+        `volume ${next} was moved away from the node that is being drained, but is now pinned to that node again; to see where the volume is, run "tsctl volume ls"`,
       );
     tried.add(next);
     // A move that is under way already is returned as it is.

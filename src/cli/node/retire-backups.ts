@@ -43,7 +43,7 @@ export async function findRestores(
       return { restore: (await connection.call(RestoresService.getRestore, { id: pin.moveId })).restore };
     if (pin?.nodeId !== facts.node.id)
       return {
-        problem: `other nodes have copies of the volume; to choose a copy, run "tsctl volume pin ${volume} --node NODE"`,
+        problem: `other nodes have copies of the volume, so it is not restored from a backup; to choose the copy to use, run "tsctl volume pin ${volume} --node NODE"`,
       };
     const known = restorableVolume(overview, volume)?.target;
     for (const target of known ? [known] : overview.targets.map(({ name }) => name)) {

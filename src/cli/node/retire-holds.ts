@@ -16,7 +16,10 @@ export async function refuseNewestCopies(connection: Connection, node: Node): Pr
   const host = nodeName(node) || node.id;
   throw new DetailedError(
     `nothing was changed: ${host} has the newest copy of volume ${names.join(", ")}`,
-    ["The cluster was recovered from an older state, and the volume came to that host after that state was saved."],
+    [
+      "The cluster was recovered from an older state, which does not record that the volume is on this node.",
+      "Retiring the node now would leave the newest data behind.",
+    ],
     names.map((name) =>
       isDown(node)
         ? ["If the host is lost, first run", tsctl("backup restore", name, "--to", "NODE")]

@@ -61,7 +61,7 @@ export async function checkHostSilent(connection: Connection, node: Node, nodes:
   );
   if (answer) {
     throw new DetailedError(
-      `the host of ${name} still answers probes; nothing was changed`,
+      `node ${name} is down, but its host still answers on the network; nothing was changed`,
       [
         `${answer.address} has answered ${answer.sender}.`,
         "A database on that host may still be running without tswarmd, and a restore would lose its newer writes.",
@@ -72,7 +72,7 @@ export async function checkHostSilent(connection: Connection, node: Node, nodes:
   }
   if (isHostSilent(node) || results.some(({ outcome }) => outcome !== ProbeOutcome.PROBE_FAILED)) return;
   throw new DetailedError(
-    `no node could probe the host of ${name}; nothing was changed`,
+    `cannot confirm that the host of ${name} is off, because no other node could send it a test packet; nothing was changed`,
     replies.flatMap((reply) => ("problem" in reply ? reply.problem : (reply.answer.results[0]?.found ?? []))),
     [["To see what is wrong with the other nodes", "tsctl why"]],
   );

@@ -100,7 +100,7 @@ async function restore(
 async function checkStillDown(connection: Connection, node: Node): Promise<void> {
   if (isDown(await findNode(connection, node.id))) return;
   throw new ClientError(
-    `${nodeName(node)} is online again, so its data is not restored; switch the host off and try again, or see "tsctl why"`,
+    `${nodeName(node)} is online again, so its data is not restored from backups; to keep the data on the node, retire the node without --restore; to use the backups anyway, switch the host off and try again`,
   );
 }
 

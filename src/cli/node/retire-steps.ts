@@ -37,7 +37,7 @@ export function afterRemoval({ terminal }: Invocation, node: Node, nodes: readon
   const managers = nodes.filter(isManager).length - 1;
   if (isManager(node) && managers % 2 === 0) {
     printWarnings(terminal, [
-      `${managers} managers are left, which tolerate no more failures than ${managers - 1} would; to get an odd number of managers, run "tsctl node promote NODE"`,
+      `${managers} managers are left; an even number of managers tolerates no more failures than the odd number below it; to get an odd number of managers, run "tsctl node promote NODE"`,
     ]);
   }
 }

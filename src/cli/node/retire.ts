@@ -90,7 +90,10 @@ const retireNode: Action = async (invocation) => {
     await connection.call(ControlService.removeNode, { nodeId: node.id, force: false });
   });
   afterRemoval(invocation, node, facts.nodes);
-  tell(invocation, `${name} was removed; its volumes and the old copies of moved ones are still on its disk`);
+  tell(
+    invocation,
+    `${name} was removed; no volume data was deleted from the host's disk, not even the old copies of volumes that were moved`,
+  );
   printChanged(invocation, [{ id: node.id, name }], "name");
 };
 
@@ -170,7 +173,9 @@ async function waitForTasks(invocation: Invocation, connection: Connection, node
     );
     if (left.length === 0) return true;
     if (isDown(await findNode(connection, node.id)))
-      throw new ClientError("the node was not retired, because it went down before its tasks stopped");
+      throw new ClientError(
+        "the node was not retired, because it went down before its tasks stopped; when the node is back, run the same command again",
+      );
     // One task is explained at a time, so that a node with many does not fill the screen.
     const first = left.reduce((one, other) => (one.id < other.id ? one : other));
     const tasks = await listTasks(connection, { serviceIds: [first.serviceId] });

@@ -36,7 +36,7 @@ export function createPayload(kind: PayloadKind): Action {
     const [name = "", path = "", ...rest] = invocation.args;
     if (rest.length > 0)
       throw new UsageError(
-        `${kind.name} create takes a name and a file, but got ${counted(rest.length, "more argument")}`,
+        `${kind.name} create takes only a name and a file, but got ${counted(rest.length, "extra argument")}`,
       );
     checkName(name);
     const flags = new FlagReader(invocation.flags);

@@ -28,7 +28,7 @@ const restartServices: Action = async (invocation) => {
     if (isStoppedByUser(service.spec)) throw new CommandError(`service ${name} is stopped; use "tsctl start"`);
     if (isScheduled(service))
       throw new CommandError(
-        `job ${name} has a schedule, and cannot be restarted; to start it now, run "tsctl job run ${name}"`,
+        `job ${name} cannot be restarted, because it runs on a schedule; to start a run now, run "tsctl job run ${name}"`,
       );
     if (tasksAtOnce(service.spec) === 0)
       throw new CommandError(`service ${name} has no replicas; to start it, run "tsctl service scale ${name}=1"`);

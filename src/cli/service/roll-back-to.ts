@@ -43,7 +43,9 @@ export async function rollBackToRevision(
   const before = replicasOf(service.spec);
   const after = replicasOf(spec);
   if (before !== after)
-    printWarnings(terminal, [`revision ${number} also changes the replicas from ${before} to ${after}`]);
+    printWarnings(terminal, [
+      `the rollback to revision ${number} also changes the replicas from ${before} to ${after}`,
+    ]);
 }
 
 /** Finds the warnings about a rollback beforehand, and prints them once the leader has accepted it. */

@@ -24,7 +24,10 @@ export const noCapabilities: SecurityProbe = {
     if (!manager) return info?.controlAvailable ? unknown(NOT_SEEN) : undefined;
     const { capabilities, noNewPrivileges, pid } = manager;
     if (capabilities !== 0n) return fail(`process ${pid} has capabilities ${capabilities.toString(16)}`);
-    if (!noNewPrivileges) return warn(`process ${pid} has no capabilities, but NoNewPrivs is not set`);
+    if (!noNewPrivileges)
+      return warn(
+        `process ${pid} has no capabilities, but could gain some by running a setuid program, because NoNewPrivs is not set`,
+      );
     return pass(`process ${pid} has no capabilities, and NoNewPrivs is set`);
   },
 };

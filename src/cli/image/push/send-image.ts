@@ -151,7 +151,10 @@ export async function untilCopied(
       Status.UNAVAILABLE,
       connection.call(ClusterImagesService.list, { names: [image.digest] }),
     );
-    if (answer?.images.length === 0) throw new ClientError("the image was removed during its push; push it again");
+    if (answer?.images.length === 0)
+      throw new ClientError(
+        "the image was removed from the cluster while it was being copied to the nodes; push the image again",
+      );
     image = answer?.images[0] ?? image;
   }
   return image;

@@ -44,5 +44,7 @@ async function serviceAddresses(invocation: Invocation, name: string, captured: 
     Boolean,
   );
   if (addresses.length > 0) return addresses.map(bareAddress);
-  throw new CommandError(`--peer: ${serviceName(service)} has no address on a network of ${taskName(captured)}`);
+  throw new CommandError(
+    `--peer: ${serviceName(service)} has no address on any network that ${taskName(captured)} is attached to; give --peer an IP address instead, or filter with --port`,
+  );
 }

@@ -63,7 +63,13 @@ export function onwardSteps(onward: Onward): readonly Finding[] {
   const used = backends.filter(({ getsConnections }) => getsConnections);
   const name = serviceName(service);
   if (used.length === 0)
-    return [PATH.error("no-backend", say`the node has no task of ${name} to send connections to`, run("why", name))];
+    return [
+      PATH.error(
+        "no-backend",
+        say`the routing mesh on ${nodeName(node)} has no task of ${name} to send connections to`,
+        run("why", name),
+      ),
+    ];
   const taskIds = used.map(({ taskId }) => taskId);
   return [
     pathStep(snapshot, used),

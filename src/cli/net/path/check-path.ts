@@ -53,7 +53,7 @@ export const checkPath: Action = async (invocation) => {
   const skipped = callers.slice(MAX_CALLERS).map((task) => shownTaskName(snapshot, task));
   if (skipped.length > 0) {
     printWarnings(invocation.terminal, [
-      `only ${MAX_CALLERS} nodes are checked; to check from another node, specify one of ${nameList(skipped)}`,
+      `the connection is checked from only ${MAX_CALLERS} of the nodes that run ${from}; to check from another node, replace ${from} with one of the tasks ${nameList(skipped)}`,
     ]);
   }
   const asked = callers.length > 0 ? callers.slice(0, MAX_CALLERS) : [undefined];

@@ -31,7 +31,10 @@ export function parseDestination(text: string): Destination {
   if (!/^\d+$/.test(port!) || Number(port) < 1 || Number(port) > MAX_PORT) {
     throw refuse(`the port must be a number from 1 to ${MAX_PORT}`);
   }
-  if (protocol !== "tcp") throw refuse("only TCP can be checked without sending data to the application");
+  if (protocol !== "tcp")
+    throw refuse(
+      "only TCP ports can be checked; a check of another protocol would have to send data to the application",
+    );
   const address = isIP(host) === 0 ? "" : canonicalIp(host).replace(/^::ffff:(?=.*\.)/, "");
   const isValid = bracketed === undefined ? address !== "" || isName(host) : isIPv6(host) && address !== "";
   if (!isValid) throw refuse("the host is neither a name nor an IP address");

@@ -82,7 +82,7 @@ export function missedName(evidence: Evidence): readonly Finding[] {
     return [
       NAME.error(
         "desktop-only",
-        say`${asked} is a name that only Docker Desktop defines; elsewhere a service needs it as an extra host`,
+        say`${asked} is a name that only Docker Desktop defines; on other hosts, add the name to the service with extra_hosts or --host-add`,
         remedy,
       ),
     ];

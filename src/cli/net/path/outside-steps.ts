@@ -99,7 +99,11 @@ function misdirected(evidence: Evidence, address: string): Finding | undefined {
   const [visible] = visibleHolders(evidence);
   if (visible && resolved?.outcome === ResolveResponse_Outcome.IN_HOSTS_FILE) {
     const found = say`the hosts file of ${caller} gives ${address} for ${to.host}, so that name does not lead to service ${serviceName(visible.service)}`;
-    return NAME.error("hidden", found, say`remove that extra host from ${caller}, or change its host name`);
+    return NAME.error(
+      "hidden",
+      found,
+      say`remove the entry for ${to.host} from the extra hosts of ${caller} (extra_hosts or --host-rm); if ${to.host} is the hostname of ${caller} itself, change that hostname`,
+    );
   }
   if (isLoopback(address)) return loopback(evidence, address);
   const holder = !visible && nearest(evidence, holdersOf(evidence));

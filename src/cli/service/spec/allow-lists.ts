@@ -92,7 +92,7 @@ function refuseOpening(
   after: readonly AllowEntry[],
 ): void {
   const refusal = (what: string, none: string, all: string) =>
-    new UsageError(`${flag}-rm: ${what}: add ${flag}-add ${none} to allow nothing, or use ${all} to allow all`);
+    new UsageError(`${flag}-rm: ${what}; to allow nothing, add ${flag}-add ${none}; to allow everything, use ${all}`);
   if (label !== ALLOW_FROM_LABEL) {
     if (after.length === 0) throw refusal("the allow list would be empty", "none", `--label-rm ${label}`);
     return;

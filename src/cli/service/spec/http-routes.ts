@@ -83,7 +83,7 @@ export function readHttpLabels(flags: FlagReader, of: FlagsOf): (labels: NamedVa
     const newPaths = edited(routing?.paths.map(barePath) ?? itemsOf(HTTP_PATH_LABEL), pathEdit, "path");
     if (isAsked(paths) && newPaths.length === 0) {
       throw new UsageError(
-        "--http-path-rm: cannot remove the last path of the route; add another path, or remove the route's hosts instead",
+        "--http-path-rm: cannot remove the last path of the route; to replace the path, add another in the same command; to remove the whole route, remove its hosts with --http-host-rm",
       );
     }
     const changed = withChanges(labels, {

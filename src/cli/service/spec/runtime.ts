@@ -132,7 +132,9 @@ export function editRuntime(task: TaskSpec, edit: RuntimeEdit): TaskSpec["runtim
   if (task.runtime?.$case === "container")
     return { $case: "container", value: editContainer(task.runtime.value, edit) };
   if (isEmptyEdit(edit)) return task.runtime;
-  throw new UsageError("the service runs neither a process nor a container: tsctl cannot change its command");
+  throw new UsageError(
+    "tsctl cannot change what this service runs, because its tasks are neither containers nor processes",
+  );
 }
 
 function editProcess(process: ProcessSpec, edit: RuntimeEdit): ProcessSpec {

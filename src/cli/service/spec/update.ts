@@ -207,5 +207,7 @@ function editNetworks(
 }
 
 function refuseTaskless(): never {
-  throw new UsageError("tsctl cannot update this service, because its stored definition has no task template");
+  throw new UsageError(
+    "tsctl cannot update this service, because its stored definition has no task template (the part that says what to run); remove the service and create it again",
+  );
 }
