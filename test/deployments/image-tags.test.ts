@@ -66,7 +66,7 @@ test.serial("a pinned release stays until its tag is given, and never gives way 
   const { Warnings } = await user.force("pinned", image);
   t.regex(
     Warnings!.join(),
-    /^image \S+ cannot be resolved, so the service keeps digest sha256:\w{12}: no response within 8 seconds$/,
+    /^image \S+ cannot be resolved, so the service keeps digest sha256:\w{12}; .*: no response within 8 seconds$/,
   );
   await registry.serve();
   await user.expect("pinned", "v2");

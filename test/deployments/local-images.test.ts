@@ -20,7 +20,7 @@ test.serial("tsctl stack deploy deploys a rebuilt image, and says what it does",
   user.tsctl(`stack deploy -d --resolve-image never -c ${file} shop`);
   const tasks = await user.expect("shop_web", "v1");
   const unchanged = user.tsctl(`stack deploy -d -c ${file} shop`);
-  t.regex(unchanged, /image built:1 cannot be resolved, so the local image is used \(id \w{12} on host1, host2\): /);
+  t.regex(unchanged, /image built:1 cannot be resolved, so the local image is used \(id \w{12} on host1, host2\)[;\n]/);
   t.regex(unchanged, /nothing to change/);
   t.notRegex(unchanged, /digest/);
   t.deepEqual(await user.expect("shop_web", "v1"), tasks);

@@ -41,5 +41,5 @@ test.serial("a registry that refuses the login has not denied the tag", async (t
     TaskTemplate: { ContainerSpec: { Image: registry.image("private:1") } },
   });
   t.is(status, 201);
-  t.regex(Warnings!.join(), /cannot be resolved, so each node pulls the tag independently \(no node has it\): /);
+  t.regex(Warnings!.join(), /cannot be resolved, so each node pulls the tag independently \(no node has it\); /);
 });

@@ -52,7 +52,7 @@ const OVERLAPS: Readonly<Record<string, readonly [services: object, reason?: str
       { web: web({ container_name: "web" }, { update_config: { order: "start-first" } }) },
     ],
     "an order": [{ web: web({}, { update_config: { order: "stop-first" } }) }, "its order is stop-first"],
-    "a pulled image": [{ web: web({ build: undefined, image: "nginx" }) }, "does not build its image"],
+    "a pulled image": [{ web: web({ build: undefined, image: "nginx" }) }, "an image that the project does not build"],
     "a takeover": [{ web: web() }, "taken over", { isTakenOver: true }],
     container_name: [{ web: web({ container_name: "web" }) }, "container_name"],
     "a writable mount": [{ web: web({ volumes: ["/srv:/data"] }) }, "write to /data"],

@@ -67,7 +67,7 @@ const listStatuses: Action = async (invocation) => {
   });
   const remarks = [
     ...(overview.targets.length === 0
-      ? ['there is no backup target; to create one, run "tsctl backup-target create"']
+      ? ['there is no backup target; to learn how to create one, run "tsctl backup-target create --help"']
       : []),
     ...backupProblemLines(rows),
     ...overview.volumesWithoutBackups.map((name) => `volume ${name} has no backup, and no schedule`),

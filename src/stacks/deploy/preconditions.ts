@@ -27,7 +27,8 @@ function* missing({ external }: Stack, live: LiveObjects): Iterable<string> {
     for (const name of external[`${kind}s`]) {
       if (present.has(name)) continue;
       const refusal = kind === "network" && external.refusals?.get(name);
-      yield refusal || `the external ${kind} ${name} does not exist; create it with "tsctl ${kind} create ${name}"`;
+      yield refusal ||
+        `the external ${kind} ${name} does not exist; to create it, run "tsctl ${kind} create ${name}${kind === "network" ? "" : " FILE"}"`;
     }
   }
 }

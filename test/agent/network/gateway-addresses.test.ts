@@ -41,7 +41,7 @@ test("when the subnet is full, the sandbox that gets none is named", (t) => {
     const addresses = new GatewayAddresses(file, () => "192.0.2.0/29");
     for (const id of ["a", "b", "c", "d", "e"]) addresses.take(id);
     const error = t.throws(() => addresses.take("f"), { instanceOf: GatewayAddressesExhausted });
-    t.regex(error.message, /192\.0\.2\.0\/29.*sandbox f/);
+    t.regex(error.message, /192\.0\.2\.0\/29.*network namespace of f/);
   });
 });
 
@@ -55,6 +55,6 @@ test("a damaged file is named and left alone", (t) => {
 
 test("subnets that overlap a route of the host are skipped", (t) => {
   t.is(freeSubnet(BRIDGE_SUBNETS, ["10.0.0.0/8", "172.18.4.0/24"]), "172.19.0.0/16");
-  t.throws(() => freeSubnet(BRIDGE_SUBNETS, ["172.16.0.0/12"]), { message: /172\.18\.0\.0\/16 … 172\.31\.0\.0\/16/ });
+  t.throws(() => freeSubnet(BRIDGE_SUBNETS, ["172.16.0.0/12"]), { message: /172\.18\.0\.0\/16 to 172\.31\.0\.0\/16/ });
   t.is(freeSubnet(["10.0.0.0/8", "10.0.0.0/25"], ["10.1.2.3", "10.0.0.128/25"]), "10.0.0.0/25");
 });

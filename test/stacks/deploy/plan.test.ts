@@ -218,8 +218,8 @@ test("all conflicts are reported before the first change", (t) => {
   );
   t.throws(() => checkConflicts(stack, EMPTY), {
     message:
-      'nothing was changed: the external network proxy does not exist; create it with "tsctl network create proxy"; ' +
-      'the external secret key does not exist; create it with "tsctl secret create key"',
+      'nothing was changed: the external network proxy does not exist; to create it, run "tsctl network create proxy"; ' +
+      'the external secret key does not exist; to create it, run "tsctl secret create key FILE"',
   });
   const live = deployed(shop());
   const other = live.services.map((one) => ({

@@ -36,6 +36,11 @@ export function addressLines(
   return [...new Set([...lines, ...addresses.flatMap(failedCheck)])].sort();
 }
 
+/** Whether a request to one of the addresses has failed, for a cause that `tsctl why` can look for. */
+export function hasFailed(answers: ReadonlyMap<Address, AddressAnswer | undefined>): boolean {
+  return [...answers.values()].some((answer) => answer && FAILURES[answer.outcome]);
+}
+
 /** Returns the note that follows the lines if they show a private address, which visitors may be unable to use. */
 export function privateAddressNote(addresses: readonly Address[], nodes: readonly Node[]): string | undefined {
   const unknown = [...new Set(addresses.flatMap(({ privateNode }) => privateNode ?? []))];

@@ -22,7 +22,7 @@ import { visible } from "../../render/table.js";
 import { wrap } from "../../render/wrap.js";
 import type { Terminal } from "../../terminal.js";
 import type { Address } from "./address.js";
-import { addressLines, privateAddressNote } from "./lines.js";
+import { addressLines, hasFailed, privateAddressNote } from "./lines.js";
 import { planAddresses } from "./plan.js";
 
 /** Let's Encrypt usually takes a few seconds. */
@@ -58,7 +58,10 @@ export async function reportAddresses(
   const look: Look = { terminal, connection, patienceMs, signal: interrupt.signal };
   try {
     const { addresses, nodes } = (await unlessFailed(settledAddresses(look, stack))) ?? NOTHING;
-    for (const line of addressLines(addresses, await tryAll(look, addresses))) print(terminal, line);
+    const answers = await tryAll(look, addresses);
+    for (const line of addressLines(addresses, answers)) print(terminal, line);
+    if (hasFailed(answers))
+      terminal.writeError(detailsText({ details: [], hints: [["If that lasts", `tsctl why ${stack}`]] }, terminal));
     const note = privateAddressNote(addresses, nodes);
     if (note) print(terminal, note);
   } finally {

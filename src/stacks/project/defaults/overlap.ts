@@ -89,7 +89,11 @@ function obstacleOf(service: StackService, stack: Stack, facts: OverlapFacts): O
   if (ofSidecar) return { why: `its sidecar ${ofSidecar.name} cannot run twice`, key: START_FIRST };
   if (facts.isTakenOver) return { why: "it was taken over from docker compose", key: START_FIRST };
   // Nobody knows whether two versions of another maker's program can share their data.
-  if (!service.buildKey) return { why: "the project does not build its image", key: START_FIRST };
+  if (!service.buildKey)
+    return {
+      why: "two versions of an image that the project does not build may be unable to run side by side",
+      key: START_FIRST,
+    };
   if (!needsRoom(service) || hasRoom(service, facts)) return undefined;
   const key = service.spec.task?.placement?.maxReplicas ? "placement.max_replicas_per_node" : "resources.reservations";
   return { why: "no node has room for an extra task", key: `deploy.${key}` };

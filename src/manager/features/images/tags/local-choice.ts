@@ -84,7 +84,7 @@ export function warningText(tag: string, answer: AskRegistryResponse, choice: Ch
   const effect = choice.effect ?? `each node pulls the tag independently (${unknown})`;
   return answer.isDenied
     ? `image ${tag} is not in its registry, so ${effect}`
-    : `image ${tag} cannot be resolved, so ${effect}: ${answer.problem}`;
+    : `image ${tag} cannot be resolved, so ${effect}; the registry could not be asked: ${answer.problem}`;
 }
 
 function listText(names: readonly string[]): string {

@@ -132,7 +132,10 @@ export function chosenTarget(read: StoreReader, named: string): { readonly targe
   const names = (writable.length > 0 ? writable : TARGETS.all(read)).map(({ name }) => name);
   if (names.length === 1) return { target: names[0]!, problem: "" };
   if (names.length === 0) {
-    return { target: "", problem: 'there is no backup target; create one with "tsctl backup-target create"' };
+    return {
+      target: "",
+      problem: 'there is no backup target; to learn how to create one, run "tsctl backup-target create --help"',
+    };
   }
   return { target: "", problem: `there are several backup targets; choose one of ${names.sort().join(", ")}` };
 }
