@@ -290,7 +290,7 @@ test("a misplaced image is rejected with the corrected command line", (t) => {
   });
   const flags = [...create, "--name", "web", "-e", "A=b c", "--"];
   t.throws(refuse([...flags, "ghcr.io/x/y", "-v"], ["ghcr.io/x/y", "-v"], { name: "web" }), {
-    message: /: tsctl service create --name web -e 'A=b c' --image ghcr\.io\/x\/y -- -v$/,
+    message: /run "tsctl service create --name web -e 'A=b c' --image ghcr\.io\/x\/y -- -v"$/,
   });
   t.notThrows(refuse([...create, "node", "nginx:1.27"], ["node", "nginx:1.27"]));
   t.notThrows(refuse([...create, "nginx:1.27"], ["nginx:1.27"], { runtime: "container" }));

@@ -139,7 +139,7 @@ const INCIDENTS: Readonly<Record<string, readonly [Incident, RegExp]>> = {
   "a blocked tunnel that is used": [{ remote: BLOCKED }, /^tunnel failed: from h1 to h2: no packets pass the tunnel \| allow UDP port 4789/],
   "a tunnel that a known rule blocks": [{ remote: BLOCKED, drift: { kind: "firewall", key: "tunnels", found: "blocked by a rule", remedy: "open it" } }, /^tunnel failed: from h1 to h2: blocked by a rule \| on h1: open it$/],
   "a blocked tunnel that is avoided": [{ remote: { ...BLOCKED, getsConnections: false } }, /^tunnel warning: .*, so the tasks there get no connections \| allow UDP[^\n]*$/],
-  "a tunnel that has never answered": [{ remote: { tunnelState: "unknown" } }, /^tunnel unknown: from h1 to h2: no probe/],
+  "a tunnel that has never answered": [{ remote: { tunnelState: "unknown" } }, /^tunnel unknown: from h1 to h2: .*no probe/],
   "a tunnel to one of Docker's nodes": [{ remote: { tunnelState: "" } }, /^tunnel unknown/],
   "a tunnel that loses the answers": [{ remote: {}, reports: { h2: { tcpLosses: [{ peerId: idOf("h1") }] } } }, /^tunnel failed: from h2 to h1: TCP is lost/],
   "a tunnel that loses large packets": [{ remote: {}, reports: { h1: { blackHoles: [{ peerId: idOf("h2"), networkId: "mesh", mtu: 1450 }] } } }, /^tunnel failed: .* 1450 bytes are lost/],

@@ -33,6 +33,6 @@ test("files that match the recovered state do not end the hold of a service that
   t.regex(await tsctl("ps"), /shop is on hold since/);
   t.regex(await tsctl("down", 1), /nothing was removed/);
   write("b");
-  t.regex(await tsctl("up --no-wait"), /shop_web was on hold/);
+  t.regex(await tsctl("up --no-wait"), /ends the hold on service shop_web/);
   await cluster.until("the hold has ended", () => store.view(recoveryOf) === undefined);
 });

@@ -202,7 +202,7 @@ test("a command without a stack means the project, and a removal names the full 
   t.truthy(cluster.service(web.id));
   const restore = await tsctl("backup restore db-data");
   t.is(restore.status, 1);
-  t.true(restore.stderr.endsWith(`${advice} db-data is shop_db-data.\n`), restore.stderr);
+  t.true(restore.stderr.includes(`${advice} db-data is shop_db-data.\n`), restore.stderr);
   t.is((await tsctl("service rm nothing")).stderr, "tsctl: no such service: nothing\n");
 });
 

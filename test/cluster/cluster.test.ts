@@ -11,6 +11,7 @@ import { namespacesOfNetwork, sandboxOfTask, taskProcess } from "../../scripts/d
 import type { Cluster } from "../../scripts/fabric/cluster.js";
 import { showsDrift, showsNoDrift } from "../../scripts/fabric/drift.js";
 import { passed } from "../../scripts/fabric/poll.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { failingConnections } from "./failing-connections.js";
 import { overviewFitsScreen } from "./overview.js";
 import { sharedCluster } from "./shared-cluster.js";
@@ -75,7 +76,7 @@ function refused(t: ExecutionContext, cluster: Cluster, args: readonly string[],
   const { status, stderr } = cluster.outcome(args);
   t.not(status, 0, args.join(" "));
   t.regex(stderr, words, args.join(" "));
-  t.is(stderr.trim().split("\n").length, 1, `one line: ${stderr}`);
+  t.is(oneLine(stderr).trim().split("\n").length, 1, `one message: ${stderr}`);
 }
 
 test.serial("a published port answers on every node, through scaling, killing, tampering and restarts", async (t) => {
@@ -294,7 +295,7 @@ test.serial("why and net inspect name the causes of connections that fail", asyn
   await withCluster(t, (cluster) => failingConnections(t, cluster));
 });
 
-test.serial("wrong input is one clear line, and changes nothing", async (t) => {
+test.serial("wrong input is one clear message, and changes nothing", async (t) => {
   await withCluster(t, async (cluster) => {
     cluster.control(["network", "create", "shop", "--subnet", "10.9.0.0/29"]);
     createWeb(cluster);

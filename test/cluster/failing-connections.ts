@@ -48,7 +48,7 @@ export async function failingConnections(t: ExecutionContext, cluster: Cluster):
       [
         /connections to db:5433 are refused Cause: nothing listens on port 5433 of db/,
         /db listens only on 127\.0\.0\.1:6379/,
-        /the name dbb is not found Cause: .*did you mean db\?/,
+        /the name dbb is not found Cause: .*Did you mean db\?/,
         new RegExp(`connections to ${outside} get no answer`),
       ],
     );

@@ -239,7 +239,7 @@ test("a first release must pass a path from the label, which changes without new
   await site.untilShown("service ps --no-trunc", "answers 500");
   const { status, stderr } = await site.update("--label-add other=label");
   t.is(status, 0);
-  t.regex(stderr, /warning: service first has a task that answers 500 at http:\/\/first.test\/: .*tswarm.http.check/);
+  t.regex(stderr, /warning: service first has a task that answers 500 at http:\/\/first.test\/\n.*tswarm.http.check/);
   site.setFault("1", "404");
   await site.update("--label-add tswarm.http.check=/helth");
   await site.untilShown("why", "answers 404 at http://first.test/helth");

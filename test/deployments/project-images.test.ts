@@ -203,7 +203,7 @@ test.serial(
     t.regex(await run("up"), /web: \S+ is pulled, since its pull_policy says to pull/);
     await user.expect("both_web", "v3");
     await open.stop();
-    t.regex(await run("up"), /it keeps its image.*nothing to change/s);
+    t.regex(await run("up"), /service keeps its image.*nothing to change/s);
     await open.serve();
     await run("up --build --strict web");
     await user.expect("both_web", "v1");

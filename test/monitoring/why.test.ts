@@ -50,7 +50,7 @@ test.serial("tsctl why names the cause of each fault, and its commands help", as
     t.like(cluster.outcome(["why", "nobody"]), { status: 1, stderr: "tsctl: no such service, task or node: nobody\n" });
     t.is(cluster.outcome(["why", "--type", "volume", "db"]).status, 2);
     cluster.control(["service", "create", "--detach", "--name", "host1", "--replicas", "0", "--", "true"]);
-    t.regex(cluster.outcome(["why", "host1"]).stderr, /is the name of a service and of a node: add --type service or/);
+    t.regex(cluster.outcome(["why", "host1"]).stderr, /is the name of a service and of a node\s+Add --type service or/);
     t.is(json("--type", "service", "host1").summary, "it is scaled to 0");
 
     cluster.control(["service", "rm", "worker"]);

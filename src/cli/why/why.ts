@@ -62,7 +62,7 @@ export async function resolveTarget(
     return findTarget(snapshot, argument, kind);
   } catch (error) {
     if (error instanceof AmbiguousKindError) {
-      throw new CommandError(`${error.message}: add ${error.kinds.map((one) => `--type ${one}`).join(" or ")}`);
+      throw new CommandError(`${error.message}; add ${error.kinds.map((one) => `--type ${one}`).join(" or ")}`);
     }
     if (error instanceof NotFoundError && namesHeld(snapshot, argument)) {
       throw new CommandError(

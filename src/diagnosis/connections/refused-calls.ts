@@ -104,12 +104,12 @@ export function refusedLookUps(
   const recent = refusedNames(snapshot, service, histories).filter(isRecent);
   if (recent.length === 0) return undefined;
   const names = recent.map(({ name }) => name);
-  const { found, remedy } = lookUpRefusal(snapshot, service, names);
+  const refusal = lookUpRefusal(snapshot, service, names);
   const lastAge = humanDuration(Math.max(1000, Math.min(...recent.map(({ lastAgeMs }) => lastAgeMs))));
   return {
     kind: "connection-refused",
     summary: `its look-ups of ${namesText(names)} are refused`,
-    cause: `${found}; the last query was ${lastAge} ago; this refusal may be intended; ${remedy}`,
+    cause: `${refusal.found}; the last query was ${lastAge} ago; this refusal may be intended; ${remedyClauses(refusal)}`,
     command: tsctl("net inspect", serviceName(service)),
   };
 }

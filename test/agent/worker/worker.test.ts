@@ -246,7 +246,10 @@ test("a running exclusive task does not fail because the agent has lost its runt
   bed.worker.apply(complete([assignedTask("one", { annotations, spec, status: { state: TaskState.RUNNING } })]));
   await paused(bed);
   t.is(bed.statuses.get("one")!.state, TaskState.RUNNING);
-  t.regex(bed.statuses.get("one")!.err, /^may still be running, .* of runtime container \(available: process\)$/);
+  t.regex(
+    bed.statuses.get("one")!.err,
+    /^may still be running, .* of runtime container \(available: process\); use a placement constraint/,
+  );
 });
 
 for (const [known, expected] of [

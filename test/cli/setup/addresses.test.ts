@@ -47,7 +47,7 @@ const CASES: Readonly<Record<string, Case>> = {
   "the same without a second network": {
     a: ["eth0 10.0.2.15/24"],
     b: ["eth0 10.0.2.15/24"],
-    expected: /^b: a has the same address 10.0.2.15; .*--advertise-addr$/,
+    expected: /^b: a has the same address 10.0.2.15; use --advertise-addr/,
   },
   "subnets of one cloud network": {
     a: ["ens5 172.31.1.9/20"],
