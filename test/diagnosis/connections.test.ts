@@ -179,7 +179,7 @@ const WITH_NAMES: readonly Case[] = [
   [
     "one look-up of a name that is not listed",
     named({ refused: [refusedName("api.other.example")] }),
-    /: web asked for api.other.example, which tswarm.allow-to does not list; .* --allow-to-add api.other.example web:/,
+    /: web asked for api.other.example, which tswarm.allow-to does not list; .* --allow-to-add api.other.example web":/,
   ],
   [
     "a refused name that begins like a service's, and has a port in the settings",
@@ -188,17 +188,17 @@ const WITH_NAMES: readonly Case[] = [
       missed: "db.other.example",
       env: ["DB=db.other.example:5432"],
     }),
-    /^connection-refused: .* --allow-to-add db.other.example:5432 web:/,
+    /^connection-refused: .* --allow-to-add db.other.example:5432 web":/,
   ],
   [
     "a refused name of a stack's service",
     named({ refused: [refusedName("a.example")], labels: { [STACK_LABEL]: "shop" } }),
-    /\(also add a.example to tswarm.allow-to in the Compose file\)/,
+    /for good, add a.example to tswarm.allow-to in the Compose file/,
   ],
   [
     "a flood of refused names",
     named({ refused: [1, 2, 3, 4, 5].map((at) => refusedName(`n${at}.example`, at)) }),
-    /n5.example, n4.example, n3.example and 2 more, .* --allow-to-add n5.example,n4.example,n3.example web:/,
+    /n5.example, n4.example, n3.example and 2 more, .* --allow-to-add n5.example,n4.example,n3.example web":/,
   ],
   ...["*.com", "a.example,0.0.0.0/0", "$(id).example", "--force.example", "198.51.100.1"].map(
     (name): Case => [
