@@ -99,7 +99,7 @@ const LAYERS: readonly Layer[] = [
   },
   {
     folder: "src/packages",
-    imports: ["src/tar", "src/host", "src/operations/failure.ts"],
+    imports: ["src/async", "src/tar", "src/host", "src/operations/failure.ts"],
     reason: "tsctl and the scripts of a release make packages with the same code, and need no cluster for it",
   },
   {

@@ -54,7 +54,8 @@ try {
   await cluster.engines.load(makeImage({ tags: ["web:1"], files, config: { Cmd: ["serve"] } }));
   const folder = join(cluster.directory, "shop");
   mkdirSync(folder);
-  await scene(cluster, folder, "", "tsctl image push web:1 && tsctl ingress enable");
+  const engine = `DOCKER_HOST=unix://${cluster.engines.of("host1").socket}`;
+  await scene(cluster, folder, "", `export ${engine}; tsctl image push web:1 && tsctl ingress enable`);
   writeFileSync(join(folder, "compose.yaml"), composeFile("example"));
   const good = await scene(cluster, folder, "A first release, on three hosts", "tsctl up");
   writeFileSync(join(folder, "compose.yaml"), composeFile(""));

@@ -95,7 +95,7 @@ test("a limited certificate changes the images of its stack, and sees and change
 
   t.regex(
     await deploy(pipeline, shop("4", "user: root")),
-    /nothing was changed: service shop_web would also change in user: this certificate may only/,
+    /nothing was changed: service shop_web would also change in user; this certificate may only/,
   );
   t.regex(
     await deploy(pipeline, shop("4").replace("hello", "bye")),

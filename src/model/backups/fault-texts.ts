@@ -6,9 +6,9 @@ export const BACKUP_FAULTS: readonly RegExp[] = [FAULTY_BACKUP, UNREADABLE_BACKU
 
 /** @param cause why the snapshot is no backup @param repository its name */
 export function faultyBackupText(id: string, cause: string, repository: string): string {
-  return `${cause}; the faulty backup ${id} is still in ${repository}; do not restore it`;
+  return `${cause}; the faulty backup ${id} is still in ${repository}: do not restore it`;
 }
 
 export function unreadableBackupText(id: string, cause: string): string {
-  return `backup ${id} cannot be restored, because ${cause}; choose another backup; to find the intact backups, run "tsctl backup verify"`;
+  return `backup ${id} cannot be restored, because ${cause}: choose another backup; "tsctl backup verify" finds those that are whole`;
 }
