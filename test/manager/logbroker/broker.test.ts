@@ -113,7 +113,7 @@ test("a node may publish only its own tasks' logs, and only to subscriptions tha
   await cluster.until("node 3 alone is asked", () => agents[1].open.length === 2);
   const uninvited = stranger.publish(agents[1].open.at(-1)!.id);
   uninvited.send(line(world[2]!, 1, "x"));
-  t.regex((await uninvited.ended)!.details, /was not asked/);
+  t.regex((await uninvited.ended)!.details, /expects none from node/);
   other.call.cancel();
 });
 
