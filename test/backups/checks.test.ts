@@ -1,4 +1,5 @@
 /** Damages the backups of a PostgreSQL database in their store, and shrinks its dump. No command may report a bad backup as good. Needs root. */
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
@@ -15,7 +16,7 @@ test("a backup that is reported as good can be restored", async (t) => {
     const fails = (line: string, error: RegExp) => {
       const { status, stderr } = outcome(line);
       t.is(status, 1, stderr);
-      t.regex(stderr, error);
+      t.regex(oneLine(stderr), error);
     };
     const state = () => JSON.parse(tsctl("backup ls --format json"))[0].state as string;
     const key = join(directory, "key");

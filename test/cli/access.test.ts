@@ -1,4 +1,5 @@
 /** Tests how tsctl finds the task that an argument names, and what it shows about running tasks. */
+import { withOneLine } from "../one-line.js";
 import { TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { TaskUsageRow } from "../../src/api/generated/tswarm/v1/access.js";
 import { FlagReader } from "../../src/cli/flag-reader.js";
@@ -50,7 +51,7 @@ test("a task is named by its id or a part of it, by slot, as in logs, by node, o
     const { status, stderr } = await tsctl(peer, "exec", argument, "ls");
     t.deepEqual([status, stderr], [1, `tsctl: ${reason}\n`]);
   }
-  t.like(await tsctl(peer, "task", "top", "web"), {
+  t.like(withOneLine(await tsctl(peer, "task", "top", "web")), {
     status: 1,
     stderr: "tsctl: service web has 2 running tasks; specify one of web.1, web.2\n",
   });

@@ -167,7 +167,7 @@ test("a list of clients warns of what it does not cover", async (t) => {
   const { stderr } = await run(`${CREATE} --allow-from 10.0.0.1 -l tswarm.http.host=db.test -l tswarm.http.port=80`);
   t.regex(stderr, /allow-from has no effect, as the service publishes no port/);
   t.regex(
-    stderr,
+    oneLine(stderr),
     /allow-from does not apply to route db.test\/; list the route's clients in the label tswarm\.http\.allow/,
   );
   t.notRegex((await run("service update --detach db --label-add tswarm.http.allow=10.0.0.1")).stderr, /allow-from/);
@@ -240,7 +240,7 @@ test("every client explains that a leader of 0.6.0 knows no names", async (t) =>
     "service update --detach db --allow-to-add a.example",
     deploy({ db: app("db:1", {}, { [TO]: "a.example" }) }),
   ]) {
-    t.regex((await run(line, 1)).stderr, message, line);
+    t.regex(oneLine((await run(line, 1)).stderr), message, line);
   }
 });
 

@@ -95,7 +95,7 @@ for (const [title, [step, error]] of Object.entries(NO_BACKUP)) {
     script(t, step);
     const { stderr, ...rest } = await backUp(t, "-q");
     t.deepEqual(rest, { status: 1, stdout: "" });
-    t.regex(stderr, error);
+    t.regex(oneLine(stderr), error);
   });
 }
 
@@ -110,7 +110,7 @@ test("Ctrl-C ends the waiting, and says how to cancel the backup", async (t) => 
   const { status, stderr } = await interrupted(running, "copying");
   t.is(status, 130);
   t.regex(
-    stderr,
+    oneLine(stderr),
     /the backup of the cluster's state continues; .*"tsctl backup create --cluster --target s3 --cancel"\n$/,
   );
 });

@@ -1,4 +1,5 @@
 /** Tests what `tsctl backup WORD` says to a word that was not meant as a file. */
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { BACKUP_ENTRY } from "../../src/cli/backup/commands.js";
 import { bareWordWarnings } from "../../src/cli/backup/file-argument.js";
 import { buildCommandTree, loadCommands } from "../../src/cli/command-tree.js";
@@ -12,7 +13,7 @@ test("the name of a volume is refused, whatever the flags are", async (t) => {
   for (const flags of [[], ["--target", "s3"], ["--detach"]]) {
     const { status, stderr } = await tsctl(peer, "backup", "shop_data", ...flags);
     t.is(status, 2);
-    t.regex(stderr, /shop_data is a volume, .*write \.\/shop_data; .* run "tsctl backup create shop_data"/);
+    t.regex(oneLine(stderr), /shop_data is a volume, .*write \.\/shop_data; .* run "tsctl backup create shop_data"/);
   }
 });
 

@@ -1,4 +1,5 @@
 /** Tests what users of a real manager see while a command waits for the budget of members. */
+import { oneLine } from "../../src/model/text/message-parts.js";
 import test, { type ExecutionContext } from "ava";
 import { TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { processService, TestCluster } from "../manager/test-cluster.js";
@@ -37,7 +38,7 @@ test("a drain returns only when its member has stopped, and says what it waits f
   const late = await tsctl("--timeout 2s node update --availability drain host2");
   t.is(late.status, 1);
   t.is(
-    late.stderr,
+    oneLine(late.stderr),
     `${wait}tsctl: stopped waiting after 2 s (--timeout); the drain of node host2 continues; do not shut host2 down while it runs db.host2\n`,
   );
   t.regex((await tsctl("why db")).stdout, /db\.\S+ still runs on the drained node host2/);

@@ -1,4 +1,5 @@
 /** Tests tsctl against the real manager, with agents that report every task as running. */
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
@@ -188,7 +189,7 @@ test("what the cluster refuses is one line, and changes nothing", async (t) => {
     t.is(outcome.status, status, title);
     t.is(outcome.stdout, "", title);
     t.regex(outcome.stderr, message);
-    t.regex(outcome.stderr, /^tsctl: [^\n]+\n$/, title);
+    t.regex(oneLine(outcome.stderr), /^tsctl: [^\n]+\n$/, title);
   }
   const [[after], networksAfter] = await state();
   t.deepEqual(after.spec, before.spec);

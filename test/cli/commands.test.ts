@@ -1,3 +1,4 @@
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { Node } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
 import {
@@ -217,7 +218,7 @@ test("only a host-mode port that reaches no task causes a warning", async (t) =>
   t.is((await publish("host")).stderr, "");
   peer.networks = [{ ...SHOP, spec: { ...SHOP.spec!, internal: true } }];
   t.is(
-    (await publish("host")).stderr,
+    oneLine((await publish("host")).stderr),
     "tsctl: warning: port 80 is not published, because all networks of the service are internal; add a network that is not internal, or use ingress mode\n",
   );
   t.is((await publish("ingress")).stderr, "");
@@ -477,7 +478,7 @@ test("objects are found by id, name and prefix", async (t) => {
   const ambiguous = await tsctl(t.context.peer, "service", "inspect", "s");
   t.is(ambiguous.status, 1);
   t.is(
-    ambiguous.stderr,
+    oneLine(ambiguous.stderr),
     `tsctl: service s is ambiguous (2 matches): ${id("sweb")} (web), ${id("sapi")} (api); use a longer ID\n`,
   );
 });

@@ -76,7 +76,7 @@ for (const [line, answer] of ANSWERED) {
   test(`tsctl ${line}: the answer is what to type`, async (t) => {
     const { status, stdout, stderr } = await tsctl(t.context.peer, ...line.split(" "));
     t.deepEqual([status, stdout], [2, ""]);
-    t.regex(stderr, answer);
+    t.regex(oneLine(stderr), answer);
     t.is(oneLine(stderr).trimEnd().split("\n").length, 1);
     t.deepEqual(t.context.peer.requests("updateService"), []);
   });

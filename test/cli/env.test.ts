@@ -1,4 +1,5 @@
 /** Tests `tsctl env` against a real manager: what it stores, and who learns a value. */
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
@@ -40,7 +41,7 @@ test("variables are set, imported and removed, and only a recorded reading shows
     /not stored.*: COMPOSE_FILE\n.* in the shell\.\n1 variable of project shop stored/,
   );
   const stale = file("stale", "KEY=leaked\nOTHER=1\n");
-  t.regex((await env(`import ${stale}`, 1)).stderr, /nothing was stored.* KEY; .*--replace/);
+  t.regex(oneLine((await env(`import ${stale}`, 1)).stderr), /nothing was stored.* KEY; .*--replace/);
   await env("rm URL");
   const shown = [await env("ls"), await env("ls --format json"), await run("events --since 1h --until 0s")];
   for (const { stdout } of shown) t.false(stdout.includes(PRIVATE));

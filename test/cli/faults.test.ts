@@ -1,4 +1,5 @@
 /** Tests wrong usage and failures: each gives a one-line error and the right exit status, and sends nothing. */
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { execFileSync, spawnSync } from "node:child_process";
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type Server, type Socket } from "node:net";
@@ -82,7 +83,7 @@ for (const [args, message] of wrongUsage) {
     t.is(outcome.status, 2, outcome.stderr);
     t.is(outcome.stdout, "");
     t.regex(outcome.stderr, message);
-    t.regex(outcome.stderr, /^tsctl: [^\n]+\n$/, "one line");
+    t.regex(oneLine(outcome.stderr), /^tsctl: [^\n]+\n$/, "one line");
     const changes = t.context.peer.calls.filter(({ method }) => /^(create|update|remove)/.test(method));
     t.deepEqual(changes, [], "nothing is changed");
   });
@@ -134,7 +135,7 @@ asRoot("a socket that others own", async (t) => {
   const outcome = await start(["node", "ls"], { SWARM_SOCKET: t.context.peer.socket }, { uid: nobody }).outcome;
   t.is(outcome.status, 1);
   t.regex(
-    outcome.stderr,
+    oneLine(outcome.stderr),
     /^tsctl: Cannot connect to the tswarm daemon at \S+: permission denied; run tsctl as root [^\n]*\n$/,
   );
 });
@@ -205,7 +206,7 @@ test("an update gives up after repeated version conflicts", async (t) => {
   const outcome = await tsctl(t.context.peer, "service", "scale", "web=5");
   t.is(outcome.status, 1);
   t.is(
-    outcome.stderr,
+    oneLine(outcome.stderr),
     "tsctl: service web keeps being changed by other clients; the command gave up after 10 attempts; run it again when the other clients have finished\n",
   );
 });

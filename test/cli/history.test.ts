@@ -1,4 +1,5 @@
 /** Tests `events --since`, `service history` and `rollback --to` against the real manager. */
+import { oneLine } from "../../src/model/text/message-parts.js";
 import test, { type ExecutionContext } from "ava";
 import { Node } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeRole } from "../../src/api/generated/docker/swarmkit/v1/types.js";
@@ -63,7 +64,7 @@ test("events and revisions tell who changed what, and never a variable's value",
   t.like(await run("events", "--since", "1m", "--until", "1h"), { status: 2, stdout: "" });
   const unknown = await run("service", "history", "web", "--revision", "3");
   t.is(unknown.status, 1);
-  t.regex(unknown.stderr, /^tsctl: service web has no revision 3; the history keeps 1, 2$/m);
+  t.regex(oneLine(unknown.stderr), /^tsctl: service web has no revision 3; the history keeps 1, 2$/m);
 });
 
 test("a rollback to a revision keeps a migration's hold, and restarts no task for a forced update", async (t) => {
@@ -120,7 +121,7 @@ test("a revision whose config or network is gone is refused, also when another h
   const { status, stderr } = await run("service", "rollback", "--to", "3", "web");
   t.is(status, 1);
   t.regex(
-    stderr,
+    oneLine(stderr),
     new RegExp(
       `^tsctl: cannot roll back service web to revision 3; that revision needs config site, network ${network}, which were removed`,
     ),
@@ -140,7 +141,7 @@ test("a manager without a history and a leader that records none are explained",
   const { status, stderr } = await tsctl(peer, ...PAST);
   t.is(status, 1);
   t.regex(
-    stderr,
+    oneLine(stderr),
     /^tsctl: warning: the leader, old1, runs Docker and records no history.*\ntsctl: a manager runs an earlier release/,
   );
 });

@@ -1,4 +1,5 @@
 /** Tests container services against a real registry on this host. */
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -82,7 +83,7 @@ test("docker login credentials go to the registry, and to nodes only with --with
   });
   const stranger = await run(t, {}, ...create, "--name", "c", "--with-registry-auth");
   t.is(stranger.status, 0);
-  t.regex(stranger.stderr, /^tsctl: warning: no credentials found for 127\.0\.0\.1:\d+; run "docker login /);
+  t.regex(oneLine(stranger.stderr), /^tsctl: warning: no credentials found for 127\.0\.0\.1:\d+; run "docker login /);
   t.regex(stranger.stderr, /\(127\.0\.0\.1:\d+: authentication required\)\n$/);
 });
 

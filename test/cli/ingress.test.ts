@@ -1,4 +1,5 @@
 /** `tsctl ingress` against real managers. The test plays the agents' ends of the links; test/https has real proxies. */
+import { withOneLine } from "../one-line.js";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
@@ -312,7 +313,7 @@ shop.test/api   api                 0          0        0   none
 
   const refusal =
     "tsctl: the HTTPS proxy was not disabled, because shop.test would no longer be served; use --force to disable the HTTPS proxy anyway\n";
-  t.like(await tsctl("ingress", "disable"), { status: 1, stderr: refusal });
+  t.like(withOneLine(await tsctl("ingress", "disable")), { status: 1, stderr: refusal });
   t.true(nodes[0].isServing);
   await output("ingress", "disable", "--force");
   t.false(nodes[0].isServing);
@@ -369,7 +370,7 @@ test("a manager of an earlier release is named as the reason", async (t) => {
   for (const args of [ENABLE, ["ingress", "ls"]]) {
     const stderr =
       "tsctl: a manager runs an earlier release of tswarm, which has no HTTPS proxy; upgrade all managers first\n";
-    t.like(await tsctlOfPeer(peer, ...args), { status: 1, stderr });
+    t.like(withOneLine(await tsctlOfPeer(peer, ...args)), { status: 1, stderr });
   }
 });
 

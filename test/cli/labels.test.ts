@@ -1,4 +1,5 @@
 /** Tests what users of a real manager are told about labels that are unknown or misplaced. */
+import { withOneLine } from "../one-line.js";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -36,7 +37,7 @@ async function causes(tsctl: (line: string) => Promise<Outcome>): Promise<readon
 test("a misspelled label is warned of once, and is a problem until it is corrected", async (t) => {
   const tsctl = userOf(await TestCluster.start(t, 0));
   const created = await tsctl("service create -d --name db --replicas 0 -l tswarm.pre_start=migrate -- true");
-  t.like(created, { status: 0, stderr: `tsctl: warning: ${MISSPELLED}\n` });
+  t.like(withOneLine(created), { status: 0, stderr: `tsctl: warning: ${MISSPELLED}\n` });
   t.like(await tsctl("service update -d --env-add A=1 db"), { status: 0, stderr: "" });
   t.deepEqual(await causes(tsctl), [MISSPELLED]);
   t.regex(
@@ -51,16 +52,16 @@ test("a misspelled label is warned of once, and is a problem until it is correct
 test("a label that fails to restrict access is refused in one line", async (t) => {
   const tsctl = userOf(await TestCluster.start(t, 1));
   const stderr = "tsctl: label tswarm.publish_on is unknown; did you mean tswarm.publish-on?\n";
-  t.like(await tsctl("service create -d --name db -l tswarm.publish_on=lo:80 -- true"), { status: 1, stderr });
+  t.like(withOneLine(await tsctl("service create -d --name db -l tswarm.publish_on=lo:80 -- true")), { status: 1, stderr });
   await tsctl("service create -d --name db --replicas 0 -- true");
-  t.like(await tsctl("service plan --label-add tswarm.publish_on=lo:80 db"), { status: 1, stderr });
+  t.like(withOneLine(await tsctl("service plan --label-add tswarm.publish_on=lo:80 db")), { status: 1, stderr });
   for (const line of [
     "network create -l tswarm.publish-on=lo:80 back",
     `node update --label-add tswarm.publish-on=lo:80 ${nodeId(1)}`,
   ]) {
     const refused = await tsctl(line);
     t.is(refused.status, 1, line);
-    t.regex(refused.stderr, /^tsctl: .*label tswarm.publish-on has no effect on a .*\n$/);
+    t.regex(oneLine(refused.stderr), /^tsctl: .*label tswarm.publish-on has no effect on a .*\n$/);
   }
 });
 
@@ -73,7 +74,7 @@ test("labels of networks, nodes and secrets are warned of", async (t) => {
   ]) {
     const { status, stderr } = await tsctl(line);
     t.is(status, 0, line);
-    t.regex(stderr, new RegExp(`^tsctl: warning: label tswarm.rebalance has no effect on a ${line.split(" ")[0]}; `));
+    t.regex(oneLine(stderr), new RegExp(`^tsctl: warning: label tswarm.rebalance has no effect on a ${line.split(" ")[0]}; `));
   }
   t.is((await causes(tsctl)).length, 2);
   t.regex((await tsctl(`why ${nodeId(1)}`)).stdout, /one of its labels is ignored/i);
@@ -103,20 +104,20 @@ test("--strict fails on any warning, before the first change", async (t) => {
   const deploy = (flags: string): Promise<Outcome> => tsctl(`stack deploy -dq --resolve-image never ${flags} shop`);
   const failure = (outcome: string): string => `${warning}tsctl: ${outcome}: --strict fails on the warning above\n`;
 
-  t.like(await execute(["stack", "config", "-c", wrong]), { status: 0, stderr: warning });
+  t.like(withOneLine(await execute(["stack", "config", "-c", wrong])), { status: 0, stderr: warning });
   const offline = await execute(["stack", "config", "--strict", "-c", wrong]);
-  t.like(offline, { status: 1, stdout: "", stderr: failure("nothing was printed") });
-  t.like(await deploy(`--strict -c ${wrong}`), { status: 1, stdout: "", stderr: failure("nothing was changed") });
+  t.like(withOneLine(offline), { status: 1, stdout: "", stderr: failure("nothing was printed") });
+  t.like(withOneLine(await deploy(`--strict -c ${wrong}`)), { status: 1, stdout: "", stderr: failure("nothing was changed") });
   t.is((await deploy(`--strict -c ${compose("container_name: db")}`)).status, 1);
   t.is((await tsctl("service ls -q")).stdout, "");
 
-  t.like(await deploy(`-c ${wrong}`), { status: 0, stderr: warning });
+  t.like(withOneLine(await deploy(`-c ${wrong}`)), { status: 0, stderr: warning });
   t.deepEqual(await causes(tsctl), [MISPLACED]);
   t.is((await deploy(`--strict -c ${wrong}`)).status, 1, "a pipeline does not pass at its second try");
   t.like(await deploy(`--strict -c ${compose("ports: ['127.0.0.1:5432:5432']")}`), { status: 0, stderr: "" });
   t.deepEqual(await causes(tsctl), []);
   const opening = await deploy(`--strict -c ${compose("ports: ['5432:5432']")}`);
-  t.regex(opening.stderr, /opens on all addresses\ntsctl: nothing was changed: /, "a warning that needs the cluster");
+  t.regex(oneLine(opening.stderr), /opens on all addresses\ntsctl: nothing was changed: /, "a warning that needs the cluster");
 });
 
 test("a Compose file is warned of for the labels of its volumes, networks and configs", async (t) => {
@@ -129,7 +130,7 @@ configs: { site: { content: text, labels: { tswarm.colour: red } } }`,
   );
   const { stderr } = await execute(["stack", "config", "--strict", "-c", file]);
   t.regex(
-    stderr,
+    oneLine(stderr),
     /service db: .*scope\?\n.*network stack_back: .*\n.*config stack_site: .*\n.* the 3 warnings above\n$/,
   );
 });
@@ -167,7 +168,7 @@ test("a pasted restriction is refused for every client, before the first change"
     for (const line of [`stack deploy -d -c ${file} shop`, `up -d -f ${file} -p shop`]) {
       const { status, stderr } = await tsctl(line);
       t.is(status, 1, stderr);
-      t.regex(stderr, /^tsctl: nothing was changed: service shop_db: label .*\n$/m, `${line}: ${keys}`);
+      t.regex(oneLine(stderr), /^tsctl: nothing was changed: service shop_db: label .*\n$/m, `${line}: ${keys}`);
     }
   }
   t.is((await tsctl("service ls -q")).stdout + (await tsctl("network ls -q --filter name=shop")).stdout, "");
@@ -216,7 +217,7 @@ test("a service that has a pasted restriction is named, and can be scaled, rolle
   await succeeds(correction);
   // The manager accepts these labels now, as an older one always does, so this refusal is tsctl's own.
   const again = await tsctl(`service update -d --label-add ${PASTED}=none db`);
-  t.like(again, { status: 1, stderr: `tsctl: ${PASTED_TEXT}\n` });
+  t.like(withOneLine(again), { status: 1, stderr: `tsctl: ${PASTED_TEXT}\n` });
   const withLabels = (wanted: Record<string, string>): Promise<unknown> =>
     cluster.updateService(id, (spec) => ({ ...spec, annotations: { ...spec.annotations!, labels: wanted } }));
   await t.throwsAsync(withLabels({ [PASTED]: "192.0.2.7" }), { message: /special characters/ });
@@ -237,7 +238,7 @@ test("a stack that has a pasted restriction can be deployed again, and its corre
   t.false(PASTED in labels());
   // The manager accepts the previous labels, as an older one accepts any, so this refusal is tsctl's own.
   const stderr = `tsctl: nothing was changed: service shop_web: ${PASTED_TEXT}\n`;
-  t.like(await outcome(withLabel("web:4")), { status: 1, stderr });
+  t.like(withOneLine(await outcome(withLabel("web:4"))), { status: 1, stderr });
   await run("stack rollback --yes --verify 0s shop");
   t.is(labels()[PASTED], "none");
 });

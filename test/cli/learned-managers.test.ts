@@ -1,4 +1,5 @@
 /** Tests that a context with a certificate outlasts the address that it was created with, against real managers. */
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { once } from "node:events";
 import { lstatSync, readFileSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
@@ -75,7 +76,7 @@ test("a learned address that now belongs to another cluster is not used, and is 
   edit({ learned: [other.address] });
   const { status, stderr } = await tsctl("service ls");
   t.is(status, 1);
-  t.regex(stderr, new RegExp(`^tsctl: no manager answers: .*; ${other.address}: .*certificate`));
+  t.regex(oneLine(stderr), new RegExp(`^tsctl: no manager answers: .*; ${other.address}: .*certificate`));
   t.regex(stderr, /\n {2}If the managers have moved: +tsctl context update shop -s HOST:PORT\n$/);
 
   edit({ socket: (await door(t, cluster)).address });
@@ -130,7 +131,7 @@ test("a caller without a valid certificate is told how to get one", async (t) =>
     const { status, stderr } = await tsctl(`-s ${own} ${line}`);
     t.is(status, 1);
     t.regex(
-      stderr,
+      oneLine(stderr),
       /no client certificates in request; HOST:PORT needs a client certificate; .* with --certificate\n$/,
     );
   }

@@ -1,4 +1,5 @@
 /** Tests the commands about managers against a fake manager. */
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { status } from "@grpc/grpc-js";
 import anyTest, { type TestFn } from "ava";
 import { NodeRole } from "../../src/api/generated/docker/swarmkit/v1/types.js";
@@ -155,7 +156,7 @@ test("cluster update changes only the given settings", async (t) => {
 test("autolock shows the key when it comes on; unlock-key shows it again, or makes a new one", async (t) => {
   const { peer } = t.context;
   const without = await tsctl(peer, "cluster", "unlock-key");
-  t.is(without.stderr, 'tsctl: no unlock key is set; to enable autolock, run "tsctl update --autolock"\n');
+  t.is(oneLine(without.stderr), 'tsctl: no unlock key is set; to enable autolock, run "tsctl update --autolock"\n');
   peer.unlockKey = KEK;
   t.is(await output(t, "update", "--autolock"), `Swarm updated.\n${ADVICE}`);
   t.true(peer.clusters[0]?.spec?.encryptionConfig?.autoLockManagers);

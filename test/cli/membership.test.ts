@@ -1,4 +1,5 @@
 /** Tests `init`, `join` and `leave`, and the errors without a manager, against a fake daemon with the real protocol. */
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -171,7 +172,7 @@ for (const [flags, message] of BAD_INIT) {
     const { daemon } = t.context;
     const { status: code, stderr } = await run(daemon, ["init", ...flags]);
     t.is(code, 2);
-    t.regex(stderr, message);
+    t.regex(oneLine(stderr), message);
     t.deepEqual(daemon.calls, []);
   });
 }
@@ -267,7 +268,7 @@ test("a join that takes too long", async (t) => {
   daemon.answers.set("join", () => new Promise<object>(() => undefined));
   const { status: code, stderr } = await run(daemon, ["join", "--token", TOKEN, "a", "--timeout", "200ms"]);
   t.is(code, 1);
-  t.regex(stderr, /^tsctl: Timeout was reached before node joined; the daemon may still be trying/);
+  t.regex(oneLine(stderr), /^tsctl: Timeout was reached before node joined; the daemon may still be trying/);
 });
 
 const BAD_JOIN: readonly (readonly [string, readonly string[], RegExp])[] = [

@@ -1,4 +1,5 @@
 /** Tests `tsctl net members` against a fake manager and daemon, whose nodes answer as agents do. */
+import { withOneLine } from "../one-line.js";
 import { status as Status } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
 import type { GroupMember } from "../../src/agent/gossip/group.js";
@@ -144,7 +145,7 @@ test("net members NODE shows one whole view, in which an invented member cannot 
 
 test("net members says once that a manager is too old for it", async (t) => {
   const unknown = new Refusal(Status.UNIMPLEMENTED, "The server does not implement the method View");
-  t.deepEqual(await tsctl(await cluster(t, [unknown, unknown]), "net", "members"), {
+  t.deepEqual(withOneLine(await tsctl(await cluster(t, [unknown, unknown]), "net", "members")), {
     status: 1,
     stdout: "",
     stderr: "tsctl: a manager runs an older tswarm that cannot ask nodes; upgrade that manager\n",

@@ -1,3 +1,4 @@
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { Node } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { IPAMConfig_AddressFamily as Family } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { ItemState, NodeObservation } from "../../src/api/generated/tswarm/v1/link.js";
@@ -29,7 +30,7 @@ test("network create --encrypted says which nodes cannot encrypt", async (t) => 
   const problem = { "tswarm.encryption": "wireguard", "tswarm.encryption.problem": "ipsec: the kernel has no ESP" };
   peer.nodes = saying(problem);
   t.is(
-    await create("--encrypted", "pay"),
+    oneLine(await create("--encrypted", "pay")),
     "tsctl: warning: no node supports IPsec encryption: the kernel has no ESP; until then, its tasks stay pending\n",
   );
   t.is(await create("--opt", "encryption=wireguard", "back"), "");
@@ -67,7 +68,7 @@ test("network create with both families", async (t) => {
     ],
   );
   const without = await tsctl(t.context.peer, "network", "create", "--subnet", "fd00:1::/64", "both");
-  t.deepEqual(without.stderr, "tsctl: --subnet: fd00:1::/64 is an IPv6 subnet; add --ipv6\n");
+  t.deepEqual(oneLine(without.stderr), "tsctl: --subnet: fd00:1::/64 is an IPv6 subnet; add --ipv6\n");
 });
 
 test("net inspect asks for the network or the service, and its status tells of drift on request", async (t) => {
@@ -88,8 +89,8 @@ test("net inspect asks for the network or the service, and its status tells of d
   );
   t.like(peer.requests("observe")[1], { networkId: "", serviceId: id("sweb") });
   t.is((await tsctl(peer, "net", "inspect", "web", "--exit-code")).status, 3);
-  t.regex((await tsctl(peer, "net", "inspect", "wbe")).stderr, /no such network or service: wbe; did you mean web\?/);
-  t.regex((await tsctl(peer, "net", "inspect", "web.1")).stderr, /: web\.1; .* use its name: web\n/);
+  t.regex(oneLine((await tsctl(peer, "net", "inspect", "wbe")).stderr), /no such network or service: wbe; did you mean web\?/);
+  t.regex(oneLine((await tsctl(peer, "net", "inspect", "web.1")).stderr), /: web\.1; .* use its name: web\n/);
   t.regex((await tsctl(peer, "net", "inspect", "other")).stderr, /no such network or service: other\n/);
   peer.observations.push(NodeObservation.fromPartial({ nodeId: "other", error: "the node is down" }));
   for (const flags of [["--tables"], ["--all"], ["--format", "json"]])

@@ -1,4 +1,5 @@
 /** Tests the choice of a manager, with a stand-in for ssh that runs its command here. test/packaging/laptop.test.ts uses a real sshd. */
+import { withOneLine } from "../one-line.js";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
@@ -48,12 +49,12 @@ test("a host without a manager is passed over, and a write that may have arrived
 
   first.overrides.set("createNetwork", () => new Promise(() => first.stop()));
   const create = () => execute(["--context", "shop", "network", "create", "front"], env);
-  t.like(await create(), {
+  t.like(withOneLine(await create()), {
     status: 1,
     stderr: `tsctl: the connection to ${addresses[0]} was lost; a change may or may not have been made\n`,
   });
   t.deepEqual(second.calls, []);
-  t.like(await create(), {
+  t.like(withOneLine(await create()), {
     status: 0,
     stderr: 'tsctl: using b instead of a: no manager runs on this host; on the host, run "tsctl info"\n',
   });

@@ -1,4 +1,5 @@
 /** Tests which ports and tasks `port-forward` and `exec` choose. */
+import { withOneLine } from "../one-line.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { parsePortPairs } from "../../src/cli/task/local-ports.js";
 import { bestTask } from "../../src/cli/task/running.js";
@@ -45,7 +46,7 @@ test("a standby is forwarded to only by its name, and exec names the task that i
   const { peer } = t.context;
   const web = peer.services[0]!;
   peer.tasks = () => [running(1, "started; standby", web), running(2, "started; standby", web)];
-  t.like(await tsctl(peer, "port-forward", "web", "80"), {
+  t.like(withOneLine(await tsctl(peer, "port-forward", "web", "80")), {
     status: 1,
     stderr:
       "tsctl: no task of web gets traffic from the load balancer at present; to forward to a task anyway, name the task, such as web.1\n",

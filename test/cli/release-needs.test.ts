@@ -1,4 +1,5 @@
 /** Tests that clean-ups spare what releases need, and what a rollback does after a removal by name. */
+import { oneLine } from "../../src/model/text/message-parts.js";
 import test, { type ExecutionContext } from "ava";
 import { TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { ReleasesService } from "../../src/api/generated/tswarm/v1/releases.js";
@@ -36,7 +37,7 @@ test("the volume of a release is not dangling, and its removal by name is in the
   await succeed("volume rm shop_data");
   t.regex((await succeed("events --until 0s")).stdout, /volume shop_data is gone, which ends release 1 of shop/);
   t.is((await succeed("stack history shop")).stderr, "release 1 has lost its data: volume shop_data was removed\n");
-  t.regex((await tsctl("stack rollback -d --yes shop")).stderr, REFUSAL);
+  t.regex(oneLine((await tsctl("stack rollback -d --yes shop")).stderr), REFUSAL);
   t.deepEqual(images(), ["worker:2"]);
   // A client that has not asked for the plan is refused too.
   const request = { stack: "shop", number: 1, name: "shop_web", serviceVersion: undefined };
@@ -65,7 +66,7 @@ for (const command of [
     const { cluster, succeed, tsctl, images, disk, users } = await withDroppedVolume(t);
     disk.clear();
     const { stderr } = await tsctl(command);
-    t.regex(stderr, REFUSAL);
+    t.regex(oneLine(stderr), REFUSAL);
     t.notRegex(stderr, /warning/, "nothing is said of a rollback that does not take place");
     t.deepEqual(images(), ["web:2", "worker:2"]);
     await cluster.pass(10_000);

@@ -1,4 +1,5 @@
 /** Tests `stack history` and `stack rollback` against a real manager. */
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { execFileSync } from "node:child_process";
 import test from "ava";
 import { ControlService } from "../../src/api/generated/docker/swarmkit/v1/control.js";
@@ -44,7 +45,7 @@ test("a rollback shows its plan, needs consent, returns all services, and is a r
   });
   const unasked = await tsctl("stack rollback shop");
   t.like(unasked, { status: 2, stdout });
-  t.regex(unasked.stderr, /nothing was changed, .* add --yes/);
+  t.regex(oneLine(unasked.stderr), /nothing was changed, .* add --yes/);
   t.deepEqual(images(), ["web:2", "worker:2"]);
 
   await succeed("stack rollback -d --yes -m broken shop");
@@ -238,7 +239,7 @@ test("what ran before the first release can be restored, and half a rollback is 
   await deploy(pair(1));
   t.deepEqual(await history("{{.State}}"), ["found", "detached"]);
   t.regex(
-    (await succeed("service rollback -d shop_web")).stderr,
+    oneLine((await succeed("service rollback -d shop_web")).stderr),
     /release 2 also changed shop_worker; to roll back the whole release, run "tsctl stack rollback shop"/,
   );
   await succeed("stack rollback -d --yes shop");
@@ -251,6 +252,6 @@ test("a manager without releases is named as the reason", async (t) => {
   for (const command of ["history", "rollback"]) {
     const { status, stderr } = await execute(["-s", peer.socket, "stack", command, "shop"]);
     t.is(status, 1);
-    t.regex(stderr, /^tsctl: .* keeps no releases; upgrade all managers first\n$/);
+    t.regex(oneLine(stderr), /^tsctl: .* keeps no releases; upgrade all managers first\n$/);
   }
 });

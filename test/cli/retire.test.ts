@@ -1,4 +1,5 @@
 /** Tests what retiring and draining say before their first change, and while they wait. */
+import { oneLine } from "../../src/model/text/message-parts.js";
 import test, { type ExecutionContext } from "ava";
 import { NodeSpec_Availability as Availability } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
@@ -47,7 +48,7 @@ for (const [flags, reason] of [
     const isRefused = async (line: string) => {
       const { status, stderr } = await tsctl(line);
       t.is(status, 1);
-      t.regex(stderr, /^tsctl: no other active node can run tv: .*; nothing was changed\n$/);
+      t.regex(oneLine(stderr), /^tsctl: no other active node can run tv: .*; nothing was changed\n$/);
       t.regex(stderr, reason);
     };
     await isRefused("node retire --dry-run host2");

@@ -1,4 +1,5 @@
 /** Tests exact, denied and redirected paths as a user sets and sees them, with a real manager. */
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -66,7 +67,7 @@ test("a loop is refused, within a service and across two, and named when a remov
     "path-match=prefix port=80": /"prefix" is not segments, exact or starts-with/,
     "deny=false": /tswarm\.http\.port is missing/,
   };
-  for (const [keys, message] of Object.entries(refusals)) t.regex((await create("bad", keys)).stderr, message);
+  for (const [keys, message] of Object.entries(refusals)) t.regex(oneLine((await create("bad", keys)).stderr), message);
   t.is((await create("one", "path=/x path-match=exact redirect=/y")).status, 0);
   t.regex((await create("two", "path=/y path-match=exact redirect=/x")).stderr, /a\.test\/y → a\.test\/x → a\.test\/y/);
   t.is((await create("app", "port=80 path=/app")).status, 0);
@@ -99,11 +100,11 @@ test("a new allow=none gets a warning that names deny, in a label and in a polic
   const created = await create("web", "port=80 routes.x.path=/x routes.x.allow=none");
   t.is(created.status, 0);
   t.regex(
-    created.stderr,
+    oneLine(created.stderr),
     /service web: tswarm\.http\.routes\.x\.allow=none .* admits every address; .*routes\.x\.deny=true/,
   );
   t.like(await tsctl("service update --detach --label-add tswarm.http.compress=true web"), { status: 0, stderr: "" });
   const policy = await tsctl("ingress policy set --detach office allow=none");
   t.is(policy.status, 0);
-  t.regex(policy.stderr, /allow=none .* to admit nobody, set deny=true/);
+  t.regex(oneLine(policy.stderr), /allow=none .* to admit nobody, set deny=true/);
 });

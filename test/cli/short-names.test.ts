@@ -1,4 +1,5 @@
 /** Tests the names that commands take in a project's folder, and `service restart`, against a real manager. */
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
@@ -45,7 +46,7 @@ test("a short name comes after an exact name and before an id, and stays in its 
   writeFileSync(file, "services: [");
   t.like(await tsctl("service restart -d shop_web"), { status: 0, stderr: "" });
   t.regex(
-    (await tsctl("service restart db")).stderr,
+    oneLine((await tsctl("service restart db")).stderr),
     /short service names do not work here, because the Compose project cannot be read; .*compose\.yaml/,
   );
 });
@@ -189,7 +190,7 @@ test("a command without a stack means the project, and a removal names the full 
   t.regex((await tsctl("why web")).stdout, /shop_web/);
   t.regex((await tsctl("stack services")).stdout, /shop_web/);
   t.regex(
-    (await tsctl("stack rollback")).stderr,
+    oneLine((await tsctl("stack rollback")).stderr),
     /the stack shop was not made by "tsctl up"; if you mean that stack, give its name/,
   );
   const outside = await execute(["stack", "rollback"], { SWARM_SOCKET: cluster.socket });

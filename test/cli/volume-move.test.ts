@@ -1,5 +1,6 @@
 /** Tests how tsctl follows moves of volumes, with a leader whose answers are scripted. */
 
+import { withOneLine } from "../one-line.js";
 import { status } from "@grpc/grpc-js";
 import type { ExecutionContext } from "ava";
 import { NodeSpec_Availability as Availability } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
@@ -81,7 +82,7 @@ host1 keeps the old copy for a day, as rows.old
 
 test("a move that fails, and a service that does not start after the switch, end with status 1 and say where the data is", async (t) => {
   script(t, { phase: Phase.FAILED, error: "no space" }, { phase: Phase.ABANDONED });
-  t.deepEqual(await move(t, "rows", "--to", "host2", "-q"), {
+  t.deepEqual(withOneLine(await move(t, "rows", "--to", "host2", "-q")), {
     status: 1,
     stdout: "",
     stderr: "tsctl: the move to node host2 failed: no space; volume rows stays on node host1\n",
@@ -91,7 +92,7 @@ test("a move that fails, and a service that does not start after the switch, end
   t.context.peer.tasks = () => [taskOf(DB, 1, TaskState.FAILED, ended)];
   const { status, stderr } = await move(t, "rows", "--to", "host2", "-q");
   t.is(status, 1);
-  t.regex(stderr, /^tsctl: service db failed to start: .*; volume rows is now on node host2\n$/);
+  t.regex(oneLine(stderr), /^tsctl: service db failed to start: .*; volume rows is now on node host2\n$/);
 });
 
 test("Ctrl-C ends the waiting, and says that the move goes on", async (t) => {
@@ -101,7 +102,7 @@ test("Ctrl-C ends the waiting, and says that the move goes on", async (t) => {
   });
   const { status, stderr } = await interrupted(running, "copying");
   t.is(status, 130);
-  t.regex(stderr, /stopped waiting: the move of volume rows continues; .*"tsctl volume move rows --cancel"\n$/);
+  t.regex(oneLine(stderr), /stopped waiting: the move of volume rows continues; .*"tsctl volume move rows --cancel"\n$/);
   t.deepEqual(t.context.peer.requests("cancelMove"), []);
 });
 
@@ -139,7 +140,7 @@ test("wrong command lines, and a leader of an earlier release, get one line", as
   for (const [line, status, message] of cases) {
     const outcome = await tsctl(t.context.peer, ...line.split(" "));
     t.like(outcome, { status, stdout: "" }, line);
-    t.regex(outcome.stderr, message);
+    t.regex(oneLine(outcome.stderr), message);
     t.is(oneLine(outcome.stderr).split("\n").length, 2, line);
   }
   t.deepEqual(
@@ -170,7 +171,7 @@ test("--move-volumes leaves a member that could only join a sibling, says so, an
   peer.overrides.set("startMove", () => {
     throw new Refusal(status.FAILED_PRECONDITION, `${SHARES_A_NODE} (node host2 has db.2)`);
   });
-  t.deepEqual(await drain(t), {
+  t.deepEqual(withOneLine(await drain(t)), {
     status: 0,
     stdout: "host1\n",
     stderr:
@@ -187,7 +188,7 @@ test("--move-volumes moves nothing when a later move would be refused", async (t
     { volumes: ["x"], refusal: "volume x cannot move" },
   ];
   peer.overrides.set("planDrain", () => DrainPlan.fromPartial({ moves }));
-  t.like(await drain(t), { status: 1, stderr: "tsctl: volume x cannot move; node host1 was not drained\n" });
+  t.like(withOneLine(await drain(t)), { status: 1, stderr: "tsctl: volume x cannot move; node host1 was not drained\n" });
   t.deepEqual([...peer.requests("startMove"), ...peer.requests("updateNode")], []);
 });
 
@@ -201,7 +202,7 @@ test("under a leader that cannot plan, retire says so, and does not drain a memb
   const outcome = await tsctl(peer, "node", "retire", "host2");
   t.is(outcome.status, 1);
   t.regex(
-    outcome.stderr,
+    oneLine(outcome.stderr),
     /warning: only the placement constraints were checked.*\n.*has db.2\); node host2 was not drained\n$/,
   );
   t.deepEqual(peer.requests("updateNode"), []);
@@ -212,7 +213,7 @@ test("a move that fails leaves the node undrained, also one after the drain", as
   const pins = script(t, { phase: Phase.ABANDONED, error: "no space" });
   const early = await drain(t);
   t.is(early.status, 1);
-  t.regex(early.stderr, /failed: no space; volume rows stays on node host1; node host1 was not drained\n$/);
+  t.regex(oneLine(early.stderr), /failed: no space; volume rows stays on node host1; node host1 was not drained\n$/);
   t.deepEqual(peer.requests("updateNode"), []);
 
   pins.length = 0;

@@ -1,5 +1,6 @@
 /** Tests what tsctl says about pinned volumes: in lists, before changes, and while it waits. */
 
+import { withOneLine } from "../one-line.js";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { status } from "@grpc/grpc-js";
@@ -105,7 +106,7 @@ test("rm spares what a service names or a move needs, unless it is forced", asyn
   const spared = await run(t, "volume rm --node host1 rows rows.old going free");
   t.like(spared, { status: 1, stdout: "free\n" });
   t.regex(
-    spared.stderr,
+    oneLine(spared.stderr),
     /^.*service db references it; use --force.*\n.*old copy of volume rows.*\n.*moving to node host2.*\n$/,
   );
   t.is(await output(t, "volume", "rm", "--force", "--node", "host2", "rows"), "rows\n");
@@ -118,7 +119,7 @@ test("create says when its copy is not the pinned one, or exists with other opti
   t.context.peer.overrides.set("create", () => ({ volume: volumes("rows")[0] }));
   const { status, stderr } = await run(t, "volume create --node host2 -o o=password=x rows");
   t.is(status, 0);
-  t.regex(stderr, /^.*already exists on node host2; its options were not changed: o\n.*is pinned to node host1/);
+  t.regex(oneLine(stderr), /^.*already exists on node host2; its options were not changed: o\n.*is pinned to node host1/);
 });
 
 test("the list offers the copy of a host that has joined again", async (t) => {
@@ -233,7 +234,7 @@ test("all services of a stack are checked before its first change", async (t) =>
     if (spec.annotations?.name === "s_b") throw new Refusal(status.FAILED_PRECONDITION, "other options");
     return { warnings: [] };
   });
-  t.like(await run(t, `stack deploy -c ${file} s`), {
+  t.like(withOneLine(await run(t, `stack deploy -c ${file} s`)), {
     status: 1,
     stderr: "tsctl: nothing was changed: service s_b: other options\n",
   });

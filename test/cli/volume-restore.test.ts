@@ -1,4 +1,5 @@
 /** Tests how tsctl asks for and follows restores, with a leader whose answers are scripted. */
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
@@ -84,7 +85,7 @@ test("the volumes of a restore and the copy that one has kept are marked, and ar
   );
   t.is((await tsctl(peer, "volume", "ls", "-q", "-f", "dangling=true")).stdout, "free\n");
   const removal = await tsctl(peer, "volume", "rm", "--node", "host1", kept);
-  t.regex(removal.stderr, /it has the data from before a restore; use --force/);
+  t.regex(oneLine(removal.stderr), /it has the data from before a restore; use --force/);
 });
 
 test("a failure ends with status 1, and a dump with how it is loaded", async (t) => {
@@ -106,7 +107,7 @@ test("Ctrl-C ends the waiting, and says that the restore goes on", async (t) => 
   });
   const { status, stderr } = await interrupted(running, "filling");
   t.is(status, 130);
-  t.regex(stderr, /stopped waiting: the restore of volume rows continues; .*"tsctl backup restore rows --cancel"\n$/);
+  t.regex(oneLine(stderr), /stopped waiting: the restore of volume rows continues; .*"tsctl backup restore rows --cancel"\n$/);
 });
 
 for (const [answer, status, confirmed] of [
@@ -172,7 +173,7 @@ test("wrong command lines, and a leader of an earlier release, get one line", as
   for (const [line, status, message] of cases) {
     const outcome = await restore(t, line);
     t.like(outcome, { status, stdout: "" }, line);
-    t.regex(outcome.stderr, message);
+    t.regex(oneLine(outcome.stderr), message);
   }
 });
 

@@ -21,7 +21,7 @@ const HOST3 = Node.fromPartial({
 async function refused(t: ExecutionContext<Context>, exit: number, message: RegExp, ...args: string[]) {
   const outcome = await tsctl(t.context.peer, "volume", ...args);
   t.is(outcome.status, exit, args.join(" "));
-  t.regex(outcome.stderr, message);
+  t.regex(oneLine(outcome.stderr), message);
   t.is(oneLine(outcome.stderr).trim().split("\n").length, 1);
 }
 

@@ -1,4 +1,5 @@
 /** Tests how hosts get and change the subnet of tswarm0, and what an init or a join that fails leaves behind. */
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { once } from "node:events";
 import { readdirSync } from "node:fs";
 import test, { type ExecutionContext } from "ava";
@@ -84,7 +85,7 @@ async function enter(t: ExecutionContext, cluster: Cluster): Promise<void> {
   await restartWithoutEngine(cluster, "host2");
   sh(cluster, "host2", `for to in 172.16.0.0/12 192.168.0.0/16 10.128.0.0/9; do ip route add $to via ${router}; done`);
   t.regex(
-    await refusal(cluster, "host2", join(tokens.worker)),
+    oneLine(await refusal(cluster, "host2", join(tokens.worker))),
     /no subnet for tswarm0 is free .*"tsctl net gateway SUBNET"/,
   );
   await failToEnter(t, cluster, "host2", join(tokens.manager));
@@ -173,7 +174,7 @@ async function change(t: ExecutionContext, cluster: Cluster): Promise<void> {
     );
   });
   t.regex(
-    await refusal(cluster, "host1", "net gateway auto"),
+    oneLine(await refusal(cluster, "host1", "net gateway auto")),
     /cannot move to another gateway subnet while they run; stop bare\./,
   );
   await works("172.18.0.0/29");

@@ -1,4 +1,5 @@
 /** Tests services that can never run as specified: the waiting command fails and shows the reason. */
+import { oneLine } from "../../src/model/text/message-parts.js";
 import test from "ava";
 import { withCluster } from "./with-cluster.js";
 
@@ -42,7 +43,7 @@ test("a command stops waiting when convergence is impossible, and reports why", 
     for (const [name, words, expected] of rows) {
       const { status, stderr } = cluster.outcome([...CREATE, "--name", name, ...words]);
       t.is(status, 1, name);
-      t.regex(stderr, expected, name);
+      t.regex(oneLine(stderr), expected, name);
       cluster.control(["service", "rm", name]);
     }
   });

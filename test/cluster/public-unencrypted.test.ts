@@ -1,4 +1,5 @@
 /** Tests what setup does on public addresses when no encryption works, and what doctor says afterwards. */
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { BUILD } from "../../src/host/installation.js";
 import { kernelTest } from "../kernel/kernel-test.js";
 import { joinHost, withPublicHosts } from "./public-hosts.js";
@@ -20,7 +21,7 @@ kernelTest(
       await t.throwsAsync(settle({ trialMs: 0 }), { message });
       t.is(setting(), "pending");
       t.regex(ingress(), /Encrypt\w+: +.*(IPsec|WireGuard)/i);
-      t.regex(cluster.outcome(["network", "create", "back"]).stderr, /repeat your "tsctl setup" command/);
+      t.regex(oneLine(cluster.outcome(["network", "create", "back"]).stderr), /repeat your "tsctl setup" command/);
 
       // A run that was killed while it replaced the ingress network has left none.
       cluster.control(["network", "rm", "ingress"]);

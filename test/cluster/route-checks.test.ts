@@ -1,4 +1,5 @@
 /** Tests broken releases and hung replicas on two nodes with proxies. The tests mostly wait, so they run side by side. */
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
@@ -243,6 +244,6 @@ test("a first release must pass a path from the label, which changes without new
   site.setFault("1", "404");
   await site.update("--label-add tswarm.http.check=/helth");
   await site.untilShown("why", "answers 404 at http://first.test/helth");
-  t.regex((await site.update("--label-rm other")).stderr, /warning: .* answers 404 .* may be misspelled/);
+  t.regex(oneLine((await site.update("--label-rm other")).stderr), /warning: .* answers 404 .* may be misspelled/);
   t.deepEqual(site.taskIds, before);
 });

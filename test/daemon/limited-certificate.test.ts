@@ -1,4 +1,5 @@
 /** Tests a pipeline's certificate with tsctl, through a manager that does not lead. */
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { execFile } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -98,14 +99,14 @@ test("a limited certificate changes the images of its stack, and sees and change
     /nothing was changed: service shop_web would also change in user: this certificate may only/,
   );
   t.regex(
-    await deploy(pipeline, shop("4").replace("hello", "bye")),
+    oneLine(await deploy(pipeline, shop("4").replace("hello", "bye"))),
     /nothing was changed: the config \S+ would be created/,
   );
   t.regex(
-    await deploy(pipeline, shop("4").replace("image: web:4", "image: db:2")),
+    oneLine(await deploy(pipeline, shop("4").replace("image: web:4", "image: db:2"))),
     /nothing was changed: service shop_web would run db:2, an image of service bank_db, which this certificate does not cover/,
   );
-  t.regex(await update("--image proxy:2 shop_proxy"), /has access to its host by bind mounts.*\nexit 1$/);
+  t.regex(oneLine(await update("--image proxy:2 shop_proxy")), /has access to its host by bind mounts.*\nexit 1$/);
   t.regex(await update("--image web:4 shop_web", "dba.pem"), /exit 1$/);
   t.is(await image(), "web:2\nexit 0");
   const withoutSecrets = shop("5", "env_file: absent").replace("file: key", "file: absent");

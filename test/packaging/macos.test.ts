@@ -1,4 +1,6 @@
 /** Tests the programs with the platform faked as macOS and native code blocked. test/packaging/laptop.test.ts uses a cluster in this way. */
+import { withOneLine } from "../one-line.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -55,7 +57,7 @@ test("on macOS every command works, or says in a line what it needs", async (t) 
   t.true(lines.length > 100);
   for (const [index, { status, stderr }] of runAll(t, lines).entries()) {
     const what = lines[index]!.join(" ");
-    if (status !== 0) t.regex(stderr, /(^|\n)tsctl: .*\n$/, what);
+    if (status !== 0) t.regex(oneLine(stderr), /(^|\n)tsctl: .*\n$/, what);
     t.notRegex(stderr, /native|tswarmd running|as root|^ +at /m, what);
   }
 });
@@ -63,7 +65,7 @@ test("on macOS every command works, or says in a line what it needs", async (t) 
 test("the commands of a node say that they need Linux, or on which host to run them", (t) => {
   for (const { status, stderr } of runAll(t, OF_A_NODE)) {
     t.deepEqual(
-      [status, stderr],
+      withOneLine([status, stderr]),
       [
         1,
         "tsctl: this command works only on the Linux host of a node; log in to that host, and run the command there\n",

@@ -1,4 +1,5 @@
 /** Tests `tsctl up` and `tsctl down` against a real manager. */
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
@@ -59,14 +60,14 @@ test("a dry run builds and changes nothing", async (t) => {
   const { up, names } = await start(t, "web: { build: . }, api: { build: ., image: api }, worker: { image: api }");
   t.regex(await up("--dry-run --strict --resolve-image changed"), /create service shop_web\n/);
   t.regex(await up("--dry-run --strict"), /create service shop_web\n.*would build web, api/s);
-  t.regex(await up("--no-build", 1), /no image for web yet; leave out --no-build/);
+  t.regex(oneLine(await up("--no-build", 1)), /no image for web yet; leave out --no-build/);
   t.deepEqual(names(), []);
 });
 
 test("named services bring their dependencies, and inactive ones are no orphans", async (t) => {
   const kept = "db: { image: a }, tool: { image: a, profiles: [x], depends_on: [db] }";
   const { up, names, write, service } = await start(t, `${kept}, web: { image: a }`);
-  t.regex(await up("wbe", 2), /has no service wbe; its services are db, tool, web/);
+  t.regex(oneLine(await up("wbe", 2)), /has no service wbe; its services are db, tool, web/);
   await up("--no-deps tool");
   t.deepEqual(names(), ["shop_tool"]);
   await up("tool");
@@ -89,7 +90,7 @@ test("all obstacles are in one message, before any build", async (t) => {
     "a: { build: ., privileged: true }, b: { image: a, devices: [/dev/dri] }, c: { image: a, ports: ['2377:80'] }",
   );
   t.regex(
-    await up("", 1),
+    oneLine(await up("", 1)),
     /^tsctl: service a cannot run.*--allow privileged.*\ntsctl: service b cannot run.*--allow devices.*\ntsctl: service shop_c: port 2377.*\ntsctl: nothing was changed, because of the 3 /,
   );
   t.deepEqual(names(), []);
@@ -100,8 +101,8 @@ test("no client changes the meaning of a stack, until it is removed", async (t) 
   const ofCompose =
     /the stack shop was deployed with "tsctl up", which reads files by Compose's rules; deploy it with "tsctl up"/;
   await up("");
-  t.regex(await deploy("", 1), ofCompose);
-  t.regex(await run(`service update -d --label-rm ${MEANING_LABEL} shop_web`, 1), ofCompose);
+  t.regex(oneLine(await deploy("", 1)), ofCompose);
+  t.regex(oneLine(await run(`service update -d --label-rm ${MEANING_LABEL} shop_web`, 1)), ofCompose);
   t.regex(await run(`service update -d --container-label-rm ${MEANING_LABEL} shop_web`, 1), /cannot be removed/);
   const annotations = { name: "shop_new", labels: { [STACK_LABEL]: "shop" } };
   await t.throwsAsync(cluster.createService(processService("", 1, { annotations })), { message: ofCompose });
@@ -137,8 +138,8 @@ test("up refuses the default of a variable that was set, and no other", async (t
   await up("", 0, { PW });
   const refusal =
     'tsctl: nothing was changed: the variable PW is no longer set, which would change env PASSWORD of service shop_db; set the variable in .env or in the environment, or add --accept-defaults; to store PW in the cluster, run "tsctl env set -p shop PW"\n';
-  t.is(await up("", 1), refusal);
-  t.is(await up("", 1, { PW: "" }), refusal);
+  t.is(oneLine(await up("", 1)), refusal);
+  t.is(oneLine(await up("", 1, { PW: "" })), refusal);
   await up("--accept-defaults");
   t.true(containerOf(service("db").spec!.task)!.env.includes("PASSWORD=default"));
 });
@@ -149,7 +150,7 @@ test("stack deploy warns of a default and of an override file, and --strict pass
   t.notRegex(Object.keys(service("db").spec!.annotations!.labels).join(), /tswarm\.stack/);
   writeFileSync(join(folder, "compose.override.yaml"), "");
   const output = await deploy("--strict");
-  t.regex(output, /compose.override.yaml is not read; .*"tsctl up"/);
+  t.regex(oneLine(output), /compose.override.yaml is not read; .*"tsctl up"/);
   t.regex(output, /variable PW is not set, and its default changes env PASSWORD of service shop_db\n/);
   t.notRegex(output, /LEVEL|hunter2/);
 });

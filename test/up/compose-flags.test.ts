@@ -1,4 +1,5 @@
 /** Every command and flag that the real `docker compose --help` lists is accepted, or answered with an alternative. */
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import test from "ava";
@@ -66,7 +67,7 @@ for (const command of COMMANDS) {
       if (await isAccepted(words)) continue;
       const { status, stdout, stderr } = await execute(words);
       t.deepEqual([status, stdout], [2, ""], words.join(" "));
-      t.regex(stderr, /^tsctl: (?:-[\w-]+|unknown command \w+): .{10,}\n$/, words.join(" "));
+      t.regex(oneLine(stderr), /^tsctl: (?:-[\w-]+|unknown command \w+): .{10,}\n$/, words.join(" "));
     }
     t.true(lines.length > 12);
   });

@@ -1,4 +1,5 @@
 /** Compose's daily flags, and input that is rare but valid, with real containers. */
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
@@ -57,7 +58,7 @@ test.serial("scale, no-recreate, exec, kill, port and ps do what they do under C
 
     t.is(await tsctl("port web 80"), "0.0.0.0:8080\n");
     t.is(await tsctl("port --protocol udp --index 2 web 53"), "127.0.0.1:5353\n");
-    t.regex(await tsctl("port web 81", 1), /does not publish port 81\/tcp; it publishes .*8080->80/);
+    t.regex(oneLine(await tsctl("port web 81", 1)), /does not publish port 81\/tcp; it publishes .*8080->80/);
 
     await run(["exec", "-d", "--index", "2", "web", "sh", "-c", "until [ -e /hup ]; do sleep 0.1; done; touch /seen"]);
     t.regex(await tsctl("exec -d db nonsense", 1), /nonsense/);

@@ -1,5 +1,6 @@
 /** Tests forgotten Compose files, and edits that a restart does not apply, against a real manager. */
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are variables of Compose files
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import test, { type ExecutionContext } from "ava";
@@ -136,7 +137,7 @@ test("up --scale refuses replicas that would share the first one's anonymous vol
   const fileWith = (keys: string) => `name: shop\nservices: { db: { ${IMAGE}, volumes: [/data], ${keys} } }`;
   const { tsctl, write } = await start(t, { "compose.yaml": fileWith("") });
   await tsctl("up --scale db=1");
-  t.regex(await tsctl("up --scale db=2", 2), /share the volume at \/data.*"scale: 2"/);
+  t.regex(oneLine(await tsctl("up --scale db=2", 2)), /share the volume at \/data.*"scale: 2"/);
   write("compose.yaml", fileWith("scale: 2"));
   await tsctl("up --scale db=3");
 });

@@ -70,7 +70,7 @@ test("what is more than a change of images is refused, with what to do", async (
   const { folder, write, admin, pipeline, images } = await start(t);
   write({ "compose.yaml": composeFile("2", "cache: { image: cache }") });
   t.regex(
-    await pipeline("--images-only", 1),
+    oneLine(await pipeline("--images-only", 1)),
     /shop_cache does not exist.*deploy once without that flag, from a login with full access/,
   );
   t.regex(await pipeline("--images-only --follow data", 2), /--follow: cannot be combined with --images-only/);
@@ -84,7 +84,7 @@ test("what is more than a change of images is refused, with what to do", async (
   write({ ...PRIVATE, "compose.yaml": composeFile("2").replace("PASSWORD=", "OTHER=") });
   t.regex(await pipeline("", 1), /--images-only/);
   write({ "compose.yaml": composeFile("2") });
-  t.regex(await pipeline("db", 1), /; with a limited certificate, add --images-only\n$/);
+  t.regex(oneLine(await pipeline("db", 1)), /; with a limited certificate, add --images-only\n$/);
   t.deepEqual(images(), ["db:1", "web:1"]);
 
   write({ "swarm.yaml": "services: { web: { image: web:1 } }" });
@@ -120,7 +120,7 @@ test("a certificate's content in place of its path is not printed", async (t) =>
   const pem = readFileSync(join(folder, "ci.pem"), "utf8");
   for (const TSWARM_CERTIFICATE of [pem, btoa(pem)]) {
     t.is(
-      await expectStatus(t, "127.0.0.1:1", ["service", "ls"], 2, { TSWARM_CERTIFICATE }),
+      oneLine(await expectStatus(t, "127.0.0.1:1", ["service", "ls"], 2, { TSWARM_CERTIFICATE })),
       "tsctl: TSWARM_CERTIFICATE: this is the content of a PEM file; write it to a file, and give the path\n",
     );
   }
@@ -135,7 +135,7 @@ test("a stopped service gets its image, and stays stopped", async (t) => {
   t.regex(await pipeline("--images-only"), /warning: --images-only does not start web\n/);
   t.deepEqual(images(), ["db:3", "web:3"]);
   t.regex(await admin("service ls"), /shop_web .*\/0 /);
-  t.is(await admin("why web", 1), "tsctl: no such service, task or node: web; try shop_web\n");
+  t.is(oneLine(await admin("why web", 1)), "tsctl: no such service, task or node: web; try shop_web\n");
 });
 
 test("what else the files change is named, is in the history, and fails --strict", async (t) => {

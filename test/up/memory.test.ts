@@ -1,6 +1,7 @@
 /** Tests what keeps `tsctl up` from leaving data or variables behind, also after `down`, against a real manager. */
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are variables of Compose files
 
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
@@ -105,7 +106,7 @@ for (const how of ["by name", "at the engine's own socket"]) {
     if (how === "by name") await run(`volume rm ${DATA}`);
     else disk.clear();
     // A script may always pass the answer about untracked files.
-    for (const flags of ["", "--dry-run", "--copy-once data", "--start-empty data"]) t.regex(await up(flags, 1), GONE);
+    for (const flags of ["", "--dry-run", "--copy-once data", "--start-empty data"]) t.regex(oneLine(await up(flags, 1)), GONE);
     t.regex(await up("--allow-empty-volumes --copy-once data"), /1 file copied once/);
     await cluster.until("a task has the volume", () => tasks().length > 0);
     t.is(tasks()[0]!.annotations?.labels[EXISTING_VOLUMES_LABEL], undefined, "its node may create the volume");
@@ -121,7 +122,7 @@ test("a folder on which no task has run is not missed, unlike one of 0.5.0, of a
   const connection = cluster.connect(t);
   const paths = [{ name: "./data", isFile: false }];
   await writePaths(connection, "shop", await findPathsConfig(connection, "shop"), { paths });
-  t.regex(await up("", 1), GONE);
+  t.regex(oneLine(await up("", 1)), GONE);
   const inPlace = { nodeId: "removed", source: "/srv/shop/data", isPinned: false };
   await writePaths(connection, "shop", await findPathsConfig(connection, "shop"), {
     paths: [{ ...paths[0]!, inPlace }],
@@ -133,7 +134,7 @@ test("a folder on which no task has run is not missed, unlike one of 0.5.0, of a
   const unpinned = { ...paths[0]!, inPlace: { ...inPlace, nodeId, isPinned: true } };
   await writePaths(connection, "shop", await findPathsConfig(connection, "shop"), { paths: [unpinned] });
   t.regex(
-    await up("", 1),
+    oneLine(await up("", 1)),
     /\/srv\/shop\/data, which is no longer pinned to its node; run "tsctl volume pin \S+ --node host1"/,
   );
   await up("--allow-empty-volumes");
@@ -166,7 +167,7 @@ test("up switches a running service to the mount of an override only with a flag
   await use(DATA);
   const files = `-f ${override({ volumes: ["${DIR:-other}:/data"] })}`;
   t.regex(
-    await up(files, 1),
+    oneLine(await up(files, 1)),
     /shop_db has volume shop_dir--data at \/data, and would get volume shop_other instead; the cause is the mount in \S+override.yaml:1, .*; to keep the present data, remove that mount; .* add --accept-overrides/,
   );
   t.regex(await up(`${files} --strict`, 0, { DIR: "./data" }), /nothing to change/);
@@ -184,8 +185,8 @@ test("stack deploy applies the :ro and the logging that 0.5.0 lost only with a f
   await deploy("");
   const files = `-c ${override({ volumes: ["${DIR:-data}:/data:ro"], logging: { driver: "${LOG:-local}" } })}`;
   const refusal = /has volume shop_data at \/data, and would get volume shop_data \(read-only\) instead; /;
-  t.regex(await deploy(files, 1), refusal);
-  t.regex(await run(`stack diff --resolve-image never -c ${folder}/compose.yaml ${files}`), refusal);
+  t.regex(oneLine(await deploy(files, 1)), refusal);
+  t.regex(oneLine(await run(`stack diff --resolve-image never -c ${folder}/compose.yaml ${files}`)), refusal);
   await cluster.updateService(service().id, (spec) => ({
     ...spec,
     task: { ...spec.task!, logDriver: { name: "local", options: {} } },

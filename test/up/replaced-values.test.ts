@@ -1,5 +1,6 @@
 /** Tests the refusal to bring back a replaced value, and the names in plans, against a real manager. */
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are variables of Compose files
+import { oneLine } from "../../src/model/text/message-parts.js";
 import test, { type ExecutionContext } from "ava";
 import { expectStatus } from "../cli/run.js";
 import { Checkout, deployedValues, type Files, SHOP, startCluster } from "./team.js";
@@ -35,17 +36,17 @@ test("a stale checkout is refused, also after down, until a flag confirms it", a
   t.regex(refusal, /outdated values of PASSWORD, key\n +The variable PASSWORD in \S*\.env was replaced by .* UTC\.\n/);
   t.regex(refusal, /The secret key in \S*key.txt was replaced.*add --allow-replaced-values\.\n$/s);
   t.notRegex(rotation + refusal, /leaked|rotated|[0-9a-f]{16}/);
-  t.regex(await alice.up("--dry-run", 1), REFUSED);
+  t.regex(oneLine(await alice.up("--dry-run", 1)), REFUSED);
   await alice.up("db");
-  t.regex(await alice.up("web", 1), REFUSED);
+  t.regex(oneLine(await alice.up("web", 1)), REFUSED);
   t.deepEqual(deployedValues(cluster), { password: "rotated", key: "rotated" });
   await tsctl("down -p shop");
-  t.regex(await alice.up("", 1), REFUSED);
+  t.regex(oneLine(await alice.up("", 1)), REFUSED);
   await bob.up();
   t.regex(await alice.up("--allow-replaced-values"), names);
   t.deepEqual(deployedValues(cluster), { password: "leaked", key: "leaked" });
   t.regex(await alice.up(), /^nothing to change/m);
-  t.regex(await bob.up("", 1), REFUSED);
+  t.regex(oneLine(await bob.up("", 1)), REFUSED);
 });
 
 for (const [use, files] of Object.entries({ interpolation: {}, env_file: web("image: a, env_file: .env") })) {
@@ -57,7 +58,7 @@ for (const [use, files] of Object.entries({ interpolation: {}, env_file: web("im
       tsctl(`env import -p shop ${folder}/.env ${flags}`.trim(), status);
     t.regex(await importing(alice, 1), /outdated value of PASSWORD\n.*--allow-replaced-values/s);
     await importing(bob, 0);
-    t.regex(await importing(alice, 1, "--replace"), REFUSED);
+    t.regex(oneLine(await importing(alice, 1, "--replace")), REFUSED);
     t.regex(await tsctl("env get -p shop PASSWORD"), /^rotated$/m);
     await importing(alice, 0, "--replace --allow-replaced-values");
     t.regex(await tsctl("env get -p shop PASSWORD"), /^leaked$/m);
@@ -72,7 +73,7 @@ test("a checkout goes back and forth, also by a rollback, whose plan has the nam
   t.regex(plan, /^ {2}secret key: shop_key\S* → shop_key/m);
   t.notRegex(plan, /leaked|rotated/);
   t.regex(await bob.up("--dry-run"), /^nothing to change/m);
-  t.regex(await bob.write(NEW).up("", 1), REFUSED);
+  t.regex(oneLine(await bob.write(NEW).up("", 1)), REFUSED);
   await alice.up();
 });
 
@@ -131,7 +132,7 @@ for (const [title, isRefused, { files, file = ".env", tracked, env, pulled = {},
     if (tracked) alice.track(tracked);
     await alice.up();
     await bob.write(version(2)).up();
-    t.regex(await alice.write(pulled).up("", isRefused ? 1 : 0, env), isRefused ? REFUSED : /that change: /);
+    t.regex(oneLine(await alice.write(pulled).up("", isRefused ? 1 : 0, env)), isRefused ? REFUSED : /that change: /);
   });
 }
 

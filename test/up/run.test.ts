@@ -100,7 +100,7 @@ test("a dependency that fails keeps the command from running, and the next run t
   outcomes.shop_seed = TaskState.FAILED;
   const { status, stderr } = await inProject("run web setup");
   t.deepEqual([status, ran], [1, []]);
-  t.regex(stderr, /shop_seed.*; the command was not run; to run it without shop_seed, add --no-deps\n$/);
+  t.regex(oneLine(stderr), /shop_seed.*; the command was not run; to run it without shop_seed, add --no-deps\n$/);
   outcomes.shop_seed = TaskState.COMPLETE;
   await inProject("run web setup");
   t.is(ran.length, 1);
@@ -144,7 +144,7 @@ test("a flag or a name that cannot work gets one line, and nothing is changed", 
   ] as const) {
     const { status, stderr } = await inProject(words);
     t.deepEqual([status, oneLine(stderr).split("\n").length], [2, 2], words);
-    t.regex(stderr, wanted);
+    t.regex(oneLine(stderr), wanted);
   }
   t.regex(
     (await tsctl("run --build web true")).stderr,

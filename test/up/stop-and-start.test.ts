@@ -1,4 +1,5 @@
 /** Tests `tsctl ps`, `stop`, `start` and `restart` against a real manager. */
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
@@ -116,7 +117,7 @@ test("start waits for the condition of a dependency, and says what it has not st
   const { compose, fates, settle, running } = await startProject(t, { web, db: service("db:1") });
   await compose("stop");
   fates.set("db:1", TaskState.STARTING);
-  t.regex((await compose("start --wait-timeout 1 web", 1)).stderr, /web waits for db to be healthy.*not started: web/);
+  t.regex(oneLine((await compose("start --wait-timeout 1 web", 1)).stderr), /web waits for db to be healthy.*not started: web/);
   await settle("db:1", TaskState.RUNNING);
   await compose("start web");
   t.deepEqual(running(), ["db", "web"]);
@@ -189,7 +190,7 @@ test("a service that was scaled to 0 is reported, and starts only when it is nam
   for (const verb of ["up", "start", "restart"]) {
     await run("service scale --verify 0s shop_web=0");
     await compose("stop");
-    t.regex((await compose(verb)).stderr, /service web was scaled to 0.*to start it, run "tsctl (up|start) web"/);
+    t.regex(oneLine((await compose(verb)).stderr), /service web was scaled to 0.*to start it, run "tsctl (up|start) web"/);
     t.deepEqual(running(), []);
     await compose(`${verb} web`);
     t.deepEqual(running(), ["web"]);
@@ -229,7 +230,7 @@ test("names, profiles and restart: true choose the services", async (t) => {
     worker: service("worker:1", { depends_on: ["db.main"] }),
     tool: service("tool:1", { profiles: ["debug"] }),
   });
-  t.regex((await compose("start tool", 1)).stderr, /service tool is not deployed; to deploy it, run "tsctl up tool"/);
+  t.regex(oneLine((await compose("start tool", 1)).stderr), /service tool is not deployed; to deploy it, run "tsctl up tool"/);
   await compose("up tool");
   t.deepEqual(await changed("restart db.main"), ["db-main", "web"]);
   t.deepEqual(await changed("restart --no-deps db.main"), ["db-main"]);
@@ -239,9 +240,9 @@ test("names, profiles and restart: true choose the services", async (t) => {
   t.is((await compose("ps --services --filter status=exited")).stdout, "db.main\n");
   t.regex((await compose("stop")).stderr, /not stopped.*: tool\n$/);
   t.deepEqual(await changed("--profile debug stop"), ["tool"]);
-  t.regex((await compose("start")).stderr, /they are not in the Compose files: tool; to start such a service, name it/);
+  t.regex(oneLine((await compose("start")).stderr), /they are not in the Compose files: tool; to start such a service, name it/);
   await compose("stop");
-  t.regex((await compose("stop wbe", 2)).stderr, /has no service wbe; its services are db.main, web/);
+  t.regex(oneLine((await compose("stop wbe", 2)).stderr), /has no service wbe; its services are db.main, web/);
   t.regex((await run("-p shop start --verify 0s worker")).stderr, /not handled in the order of depends_on/);
   t.regex(
     (await compose("ps")).stdout,

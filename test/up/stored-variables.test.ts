@@ -3,6 +3,7 @@
  */
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are variables of Compose files
 
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { chmodSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
@@ -142,13 +143,13 @@ test("a clone without .env does not drop the variables that nobody has stored", 
   shop.remove(".env");
   const refusal =
     /service shop_worker would lose B from its environment; the values are neither set here nor stored with "tsctl env"; to keep the values, run "tsctl env import"/;
-  t.regex(await shop.up("", 1), refusal);
+  t.regex(oneLine(await shop.up("", 1)), refusal);
   shop.write({ ".env": "B=2" });
   t.regex(await shop.up(), /nothing to change/);
   shop.remove(".env");
   shop.write({ "compose.yaml": file("") });
   await shop.change({}, { removedNames: ["C"] });
-  t.regex(await shop.up("", 1), refusal);
+  t.regex(oneLine(await shop.up("", 1)), refusal);
   await shop.up("--accept-defaults");
   t.deepEqual(shop.container("shop_worker").env, ["A=1"]);
 });
@@ -201,7 +202,7 @@ test("a stored variable does not choose the files", async (t) => {
   });
   await shop.change({ PART: "b", OTHER: "1" });
   t.regex(
-    await shop.up("", 1),
+    oneLine(await shop.up("", 1)),
     /include or extends cannot use a variable that is stored in the cluster; set PART in \.env or in the shell/,
   );
   await shop.up("", 0, { PART: "b" });

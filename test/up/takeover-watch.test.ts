@@ -1,4 +1,5 @@
 /** A takeover keeps its way back while it watches the tasks. docker-tools/takeover has the real Compose. Needs root. */
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
@@ -46,7 +47,7 @@ async function undoneTakeover(
 
 test.serial("a program that crashes three seconds after a takeover gives way to its container", (t) =>
   withCluster(t, async (cluster) => {
-    t.regex(await undoneTakeover(t, cluster, "crash", "sleep 3; exit 1"), /non-zero exit.*as they were/);
+    t.regex(oneLine(await undoneTakeover(t, cluster, "crash", "sleep 3; exit 1")), /non-zero exit.*as they were/);
   }),
 );
 

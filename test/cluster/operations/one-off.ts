@@ -1,4 +1,5 @@
 /** `tsctl run` on real hosts, for containers and processes. */
+import { withOneLine } from "../../one-line.js";
 import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
@@ -92,7 +93,7 @@ const { test, soakTest } = part("run", async () => {
 
 test("a container has the service's settings and entrypoint, and cannot write to its volume", (t) => {
   const script = 'echo $ENTERED $COLOUR $TOKEN $(cat /run/secrets/token /motd /data/note) "{{x"; touch /data/new';
-  t.deepEqual(run("shop_web", script), {
+  t.deepEqual(withOneLine(run("shop_web", script)), {
     status: 1,
     stdout: "yes red s3cret s3crethikept {{x\n",
     stderr: `${READ_ONLY}touch: /data/new: Read-only file system\n`,

@@ -1,4 +1,5 @@
 /** Tests `tsctl port-forward` with real daemons and engines. */
+import { oneLine } from "../../../src/model/text/message-parts.js";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
@@ -92,7 +93,7 @@ test("a local port that is in use at either loopback address is refused", async 
     const { status, stdout, stderr } = cluster.outcome(["port-forward", "db", ":7001", `${portOf(server)}:7002`]);
     server.close();
     t.deepEqual([status, stdout], [1, ""]);
-    t.regex(stderr, /^tsctl: local port \d+ is in use; choose another, as in \d+:7002\n$/);
+    t.regex(oneLine(stderr), /^tsctl: local port \d+ is in use; choose another, as in \d+:7002\n$/);
   }
 });
 

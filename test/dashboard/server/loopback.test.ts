@@ -1,4 +1,5 @@
 /** Tests the server of `tsctl dashboard` over HTTP, in front of a real manager. */
+import { oneLine } from "../../../src/model/text/message-parts.js";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
@@ -187,7 +188,7 @@ test("tsctl dashboard makes a viewer of a read-only certificate, and ends with C
   });
   const taken = await tsctlAt(host!.socket)("dashboard", "--port", new URL(link).port);
   t.like(taken, { status: 1, stdout: "" });
-  t.regex(taken.stderr, /address already in use; choose another port with --port\n$/);
+  t.regex(oneLine(taken.stderr), /address already in use; choose another port with --port\n$/);
   await client.open();
   child.kill("SIGINT");
   t.deepEqual(await once(child, "exit"), [0, null]);

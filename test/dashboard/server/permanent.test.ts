@@ -1,4 +1,5 @@
 /** Tests `tswarmd --dashboard-addr` with its real thread, and the tokens of `tsctl dashboard token`. */
+import { oneLine } from "../../../src/model/text/message-parts.js";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
@@ -133,7 +134,7 @@ test("wrong commands for tokens get one line", async (t) => {
   for (const [args, status, message] of wrong) {
     const outcome = await token(...args);
     t.like(outcome, { status, stdout: "" });
-    t.regex(outcome.stderr, new RegExp(`^tsctl: .*${message.source}.*\n$`));
+    t.regex(oneLine(outcome.stderr), new RegExp(`^tsctl: .*${message.source}.*\n$`));
   }
   t.is(await outputOf(token("ls", "-q")), "ann");
 });

@@ -1,4 +1,5 @@
 /** Tests what SIGTERM, which a cancelled pipeline sends, does to a deployment. */
+import { oneLine } from "../../../src/model/text/message-parts.js";
 import test from "ava";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { deploymentsOf } from "../../../src/manager/features/stacks/deployments/records.js";
@@ -27,8 +28,8 @@ for (const driver of ["the leader", "tsctl"]) {
       client.signal("SIGTERM");
       const { status, stderr } = await client.outcome;
       t.is(status, 143, stderr);
-      t.regex(stderr, /the deployment was cancelled; /);
-      t.regex(stderr, end);
+      t.regex(oneLine(stderr), /the deployment was cancelled; /);
+      t.regex(oneLine(stderr), end);
       t.deepEqual(shop.images(), [...images]);
       t.is((await shop.run("stack history --format {{.State}} shop")).stdout, "deployed\ninterrupted\n");
       if (driver !== "tsctl") t.regex((await shop.outcome("why shop")).stdout, account);
@@ -98,6 +99,6 @@ test("SIGTERM drops a deployment that waits, and cancels a rollback", async (t) 
   const waiting = shop.begin(shop.deploy({ web: app("web:3") }));
   await waiting.untilError("waiting for the migration");
   waiting.signal("SIGTERM");
-  t.regex((await waiting.outcome).stderr, /the deployment was cancelled; nothing was changed\n$/);
+  t.regex(oneLine((await waiting.outcome).stderr), /the deployment was cancelled; nothing was changed\n$/);
   t.deepEqual(shop.states().slice(-2), ["RUNNING", "INTERRUPTED"]);
 });

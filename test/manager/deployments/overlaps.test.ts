@@ -1,5 +1,6 @@
 /** Tests deployments that overlap with each other, and with commands for single services. */
 
+import { oneLine } from "../../../src/model/text/message-parts.js";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
@@ -116,7 +117,7 @@ test("a deployment fails when a drain stops the migration that it waits for", as
   await untilBegun("migrate:slow");
   await run("node update --availability drain host1");
   t.regex(
-    (await client.outcome).stderr,
+    oneLine((await client.outcome).stderr),
     /service shop_migrate was stopped because its node is no longer available; its restart condition is none, so the service is not restarted; to start it, deploy again/,
   );
 });

@@ -1,4 +1,5 @@
 /** Tests that a rollback passes the checks of a deployment, and that an undo says how it has ended. */
+import { oneLine } from "../../../src/model/text/message-parts.js";
 import test, { type ExecutionContext } from "ava";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { serveVolumes } from "../../cli/serve-volumes.js";
@@ -30,7 +31,7 @@ test("a rollback whose task would wait for its volume is refused, and is not adv
   for (const flags of ["", "--detach", "--dry-run"]) {
     const { stdout, stderr } = await run(`${ROLLBACK} ${flags}`, 1);
     t.regex(stderr, wait);
-    t.regex(stdout + stderr, /^tsctl: nothing was changed: .* --allow-pending\n$/);
+    t.regex(oneLine(stdout + stderr), /^tsctl: nothing was changed: .* --allow-pending\n$/);
   }
   t.deepEqual(images(), ["db:bad", "web:1"]);
   t.regex((await run(`${ROLLBACK} --dry-run --allow-pending`)).stderr, wait);
@@ -53,7 +54,7 @@ test("a rollback is refused when its volume is missing, or no node meets its con
   disk.clear();
   const { stderr } = await run(ROLLBACK, 1);
   t.regex(stderr, /service shop_db: volume shop_data is missing on node host1, so no task can start/);
-  t.regex(stderr, /service shop_api cannot run, because no node meets its constraints \(node.labels.ssd==yes\)/);
+  t.regex(oneLine(stderr), /service shop_api cannot run, because no node meets its constraints \(node.labels.ssd==yes\)/);
   t.deepEqual(images(), ["db:2", "web:2"]);
 });
 

@@ -1,4 +1,5 @@
 /** Runs `tsctl notify` against a manager whose clock the test moves, with a receiver on loopback. */
+import { oneLine } from "../../../src/model/text/message-parts.js";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -202,7 +203,7 @@ test.serial("bad input gets one line without the URL, and stores nothing", async
     [await tsctl("notify test"), /there is no notification target/],
   ] as const) {
     t.not(status, 0);
-    t.regex(stderr, expected);
+    t.regex(oneLine(stderr), expected);
   }
   t.deepEqual([await list(), to("elsewhere"), (await tsctl("silence ls -q")).stdout], [[], [], ""]);
 });
@@ -319,5 +320,5 @@ test.serial("a target that asks for deployments gets the outcome of each later r
   t.like(deployment, { stack: "shop", release: bad, state: "failed", commit: origin.commit });
 
   await cluster.addOlderManager();
-  t.regex((await tsctl("notify add other --url-secret team --deployments")).stderr, /upgrade n1 first/);
+  t.regex(oneLine((await tsctl("notify add other --url-secret team --deployments")).stderr), /upgrade n1 first/);
 });

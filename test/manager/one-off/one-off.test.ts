@@ -1,4 +1,6 @@
 /** Tests the one-off tasks that a real manager creates. test/cluster/one-off.test.ts runs them. */
+import { withOneLine } from "../../one-line.js";
+import { oneLine } from "../../../src/model/text/message-parts.js";
 import { Readable } from "node:stream";
 import test, { type ExecutionContext } from "ava";
 import { Service } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
@@ -98,14 +100,14 @@ test("run says in one line why there can be no task, and leaves none", async (t)
   const far = await run("far -- true");
   t.is(far.status, 1);
   t.regex(far.stderr, /^tsctl: cannot run a task of far: no suitable node \(scheduling constraints .*\n$/);
-  t.regex((await run("nginx sh")).stderr, /^tsctl: no such service: nginx; to run an image, use .*\n$/);
+  t.regex(oneLine((await run("nginx sh")).stderr), /^tsctl: no such service: nginx; to run an image, use .*\n$/);
   t.like(await run("far -e A=1 -- true"), { status: 2 });
   await cluster.until("no task is left", () => oneOffs(cluster).length === 0);
 
   const agent = cluster.agents[0]!;
   agent.more = { engine: { labels: { [LOAD_BALANCER_LABEL]: "ipvs" } } };
   await agent.start();
-  t.like(await run("far -- true"), {
+  t.like(withOneLine(await run("far -- true")), {
     status: 1,
     stderr:
       'tsctl: cannot run a task of far: node host1 runs Docker or an older tswarm without one-off tasks; to learn how to upgrade, run "tsctl upgrade --help"\n',
@@ -156,7 +158,7 @@ test("exec --image says in one line why there can be no toolbox, and leaves none
     stderr: `tsctl: cannot start a toolbox in web.1: node host1 runs Docker or an older tswarm without toolboxes: see "tsctl upgrade --help"\n`,
   });
   await cluster.untilRunning((await cluster.createService(processService("script", 1))).id, 1);
-  t.regex((await exec("--image box script")).stderr, /^tsctl: .* script\.1 is not a container; omit --image .*\n$/);
+  t.regex(oneLine((await exec("--image box script")).stderr), /^tsctl: .* script\.1 is not a container; omit --image .*\n$/);
   for (const line of ["web", "--image Box! web", "--image box web -it", "--with-registry-auth web sh"]) {
     t.like(await exec(line), { status: 2 }, line);
   }

@@ -1,4 +1,5 @@
 /** Starts a manager again on its log, a day later, as `tswarmd restore` leaves it. */
+import { oneLine } from "../../../src/model/text/message-parts.js";
 import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { createServer } from "node:http";
@@ -80,7 +81,7 @@ test("a rehearsal runs no schedule, not even a new one, and refuses to resume th
   for (const line of ["job resume --restored", "job resume report"]) {
     const { status, stderr } = await tsctl(line);
     t.is(status, 1);
-    t.regex(stderr, /a rehearsal runs no schedules/);
+    t.regex(oneLine(stderr), /a rehearsal runs no schedules/);
   }
   await job.pass(30);
   t.deepEqual([job.states, added.states], ["STOPPED", ""]);

@@ -1,4 +1,5 @@
 /** Tests the order in which a renamed service takes over, against a real manager. */
+import { oneLine } from "../../../src/model/text/message-parts.js";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
@@ -84,7 +85,7 @@ test.serial("a predecessor runs until all successors have a node, and the first 
   const before = living();
   const nowhere = { ...WEB, depends_on: ["tool"], deploy: { placement: { constraints: ["node.hostname==none"] } } };
   const { stderr } = await run(deploy({ tool: APP, new: nowhere }), 1);
-  t.regex(stderr, /shop_new cannot start, so shop_old keeps running; .*constraints.*; nothing was changed\n$/);
+  t.regex(oneLine(stderr), /shop_new cannot start, so shop_old keeps running; .*constraints.*; nothing was changed\n$/);
   t.deepEqual(living(), before);
   keepIn("shop_cache", TaskState.STARTING);
   const waiting = begin(deploy({ cache: { image: "cache" }, new: { ...WEB, depends_on: ["cache"] } }));

@@ -1,4 +1,5 @@
 /** Tests the keys that were ignored so far: what they become, and when an existing service gains them. */
+import { oneLine } from "../../../src/model/text/message-parts.js";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
@@ -126,7 +127,7 @@ test("an existing service gains a key only with the flag, and then keeps it", as
   const VPN = "network_mode: 'service:vpn'";
   const refused = await deploy(VPN);
   t.is(refused.status, 1);
-  t.regex(refused.stderr, /^tsctl: nothing was changed: .*compose.yaml:1: services.web.network_mode: [^\n]*\n$/);
+  t.regex(oneLine(refused.stderr), /^tsctl: nothing was changed: .*compose.yaml:1: services.web.network_mode: [^\n]*\n$/);
   t.is(web(), undefined!);
 
   t.is((await deploy("ports: ['80:80']")).status, 0);
@@ -141,21 +142,21 @@ test("an existing service gains a key only with the flag, and then keeps it", as
   ] as const) {
     const { status, stderr } = await deploy(keys);
     t.is(status, 0);
-    t.regex(stderr, warning);
+    t.regex(oneLine(stderr), warning);
     t.is(web().spec, spec);
   }
   t.is((await deploy(VPN, "--apply-ignored-keys")).status, 1);
   t.is((await deploy(KEYS, "--apply-ignored-keys")).status, 0);
   t.deepEqual([targets(), web().spec?.endpoint?.ports], [["/dev/shm"], []]);
-  t.regex((await deploy(KEYS)).stderr, /^tsctl: warning: service web: ports have no effect.*\nnothing to change/);
+  t.regex(oneLine((await deploy(KEYS)).stderr), /^tsctl: warning: service web: ports have no effect.*\nnothing to change/);
   t.is((await deploy("tmpfs: /run")).status, 0);
   t.deepEqual(targets(), ["/run"], "a service of tswarm's needs no flag for what only Docker ignores");
 
   // As after a migration, the service is older than the first term of tswarm's leader.
   await store.update((tx) => tx.remove("extension", PINS.kind));
-  t.regex((await deploy("tmpfs: /run, oom_score_adj: 5")).stderr, /without oom_score_adj.*\nnothing to change/);
+  t.regex(oneLine((await deploy("tmpfs: /run, oom_score_adj: 5")).stderr), /without oom_score_adj.*\nnothing to change/);
   await store.update((tx) => addExtension(tx, PINS.kind));
-  t.regex((await deploy("tmpfs: /run, oom_score_adj: 5")).stderr, /without oom_score_adj.*\nnothing to change/);
+  t.regex(oneLine((await deploy("tmpfs: /run, oom_score_adj: 5")).stderr), /without oom_score_adj.*\nnothing to change/);
 });
 
 const BIND = "type: bind, source: /a, target: /a";

@@ -1,4 +1,5 @@
 /** Tests `stack deploy --images-only` against a real manager, in a checkout that has none of the stack's secrets. */
+import { oneLine } from "../../../src/model/text/message-parts.js";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
@@ -80,7 +81,7 @@ test("what needs more than a new image is refused before the first change", asyn
   ] as const) {
     const outcome = await pipeline(text, env, `deploy --detach${flags}`);
     t.is(outcome.status, status, outcome.stderr);
-    t.regex(outcome.stderr, message);
+    t.regex(oneLine(outcome.stderr), message);
   }
   t.is((await laptop("diff --exit-code", { TAG: "one" })).status, 0);
 });

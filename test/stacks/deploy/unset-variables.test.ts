@@ -1,5 +1,6 @@
 /** Tests that a variable which is not set changes no running service, against a real manager. */
 
+import { withOneLine } from "../../one-line.js";
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
@@ -33,8 +34,8 @@ test("a teammate without .env changes nothing and builds nothing, unless the emp
   rmSync(join(folder, ".env"));
   const before = specs();
   const refused = { status: 1, stdout: "", stderr: `tsctl: nothing was changed: ${REFUSAL}` };
-  t.deepEqual(await stack(DEPLOY, DB), refused);
-  t.deepEqual(await stack(`${DEPLOY} --build`, DB.replace("db: {", "web: { build: . }, db: {")), refused);
+  t.deepEqual(withOneLine(await stack(DEPLOY, DB)), refused);
+  t.deepEqual(withOneLine(await stack(`${DEPLOY} --build`, DB.replace("db: {", "web: { build: . }, db: {"))), refused);
   const diff = await stack("diff", DB);
   t.is(diff.status, 0);
   t.true(oneLine(diff.stderr).startsWith(`tsctl: warning: a deployment would be refused: ${REFUSAL}`));

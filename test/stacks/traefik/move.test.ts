@@ -1,4 +1,5 @@
 /** Tests a move from Traefik with `tsctl`, against a real manager. */
+import { oneLine } from "../../../src/model/text/message-parts.js";
 import { execFile } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -67,7 +68,7 @@ test("what is not converted fails the command, and cannot be deployed", async (t
   t.is(status, 1);
   t.regex(stderr, /^not converted: service web: router web stays closed: the middleware auth was not found\n/);
   const labels = stdout.match(/tswarm\..*/g) ?? [];
-  t.regex((await deploy([...ROUTER, ...labels])).stderr, /nothing was changed: .*no policy unconverted-auth/);
+  t.regex(oneLine((await deploy([...ROUTER, ...labels])).stderr), /nothing was changed: .*no policy unconverted-auth/);
   t.regex(
     (await deploy([...ROUTER, ...labels.slice(0, -1)])).stderr,
     new RegExp(`warning: service shop_web: ${WARNING}`),
