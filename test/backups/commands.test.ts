@@ -1,8 +1,10 @@
 /** Uses the commands and views of backups as a new user does, on a real node with restic. */
+
 import { randomBytes } from "node:crypto";
 import { mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { withCluster } from "../cluster/with-cluster.js";
 import { grafanaQueries } from "../daemon/metrics/shipped-files.js";
 import { openSection } from "../dashboard/browser/browser.js";
@@ -26,7 +28,7 @@ test("a backup that succeeds, and one that fails, show in the commands, the metr
 
     const { status, stdout, stderr } = outcome("volume backup data");
     t.is(status, 0, stderr);
-    t.regex(stderr, /^backing up volume data on host1 to nas\n(.*\n)* {2}db runs again/);
+    t.regex(oneLine(stderr), /^backing up volume data on host1 to nas\n(.*\n)* {2}db runs again/);
     t.is(tsctl("volume backups data -q"), stdout);
     const ofState = tsctl("backup --target nas");
     t.true(tsctl("backup-target backups -q").startsWith(ofState));

@@ -1,10 +1,12 @@
 /** Restores dumps of the real PostgreSQL and MariaDB in containers, with the commands that the documents recommend. */
+
 import { execFile } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import test from "ava";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { baseImageOf } from "../cluster/replication/bed.js";
 import { running, STEADY_LEADER, withCluster } from "../cluster/with-cluster.js";
 import { PROJECT } from "../sources.js";
@@ -118,7 +120,7 @@ for (const {
         const failed = await restore("--force");
         t.is(failed.status, 1, failed.stderr);
         t.regex(
-          failed.stderr,
+          oneLine(failed.stderr),
           /was not restored: .*the load command exited with status \d+; its output ends with: .*ERROR/,
         );
         t.deepEqual(await content(), live);

@@ -1,10 +1,12 @@
 /** Tests how `tsctl backup restore` loads a dump, on real nodes and with a process as the database. */
+
 import { randomBytes } from "node:crypto";
 import { chownSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { Cluster } from "../../scripts/fabric/cluster.js";
 import { procText } from "../../scripts/fabric/host-processes.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { directoryVolumeName } from "../../src/model/volumes/volume-directories.js";
 import { heartbeatSeconds, running } from "../cluster/with-cluster.js";
 import { PROJECT } from "../sources.js";
@@ -83,11 +85,14 @@ test.after.always(() => cluster?.remove());
 
 test.serial("a dump without a load command gets one warning, and is restored as a file", async (t) => {
   const labelled = await outcome("service update db --label-add", `tswarm.backup.dump=cat ${data}/rows`);
-  t.regex(labelled.stderr, /a restore cannot load the dumps of volume data; set the label tswarm.backup.load/);
+  t.regex(oneLine(labelled.stderr), /a restore cannot load the dumps of volume data; set the label tswarm.backup.load/);
   t.notRegex((await outcome("service update db --label-add other=1")).stderr, /cannot load/);
   await tsctl("backup create data");
   writeFileSync(pathOf("host3", "data", "rows"), "live\n");
-  t.regex((await outcome("backup restore data --force")).stderr, /is a dump, .* the label tswarm\.backup\.load/);
+  t.regex(
+    oneLine((await outcome("backup restore data --force")).stderr),
+    /is a dump, .* the label tswarm\.backup\.load/,
+  );
   await tsctl("backup restore data --as file");
   t.is(read("host3", "file", "dump"), "dumped\n");
 });

@@ -1,10 +1,12 @@
 /** Loses the host of a PostgreSQL database, and lets the schedule dump the empty one that follows. Needs root. */
+
 import { spawnSync } from "node:child_process";
 import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { Postgres } from "../../scripts/database/postgres.js";
 import { DAEMON } from "../../scripts/fabric/programs.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { heartbeatSeconds, running, withCluster } from "../cluster/with-cluster.js";
 
 const KEY = "0123456789abcdef".repeat(4);
@@ -100,7 +102,7 @@ test("after a loss, the backups of the data are found and offered, and those of 
     tsctl("volume restore uploads");
     t.is(readFileSync(join(folder("uploads"), "picture"), "utf8"), "saved");
     t.regex(tsctl("volume inspect uploads"), /owner.*shop/);
-    t.regex(deploy().stderr, /volume db starts empty, but target main has earlier backups .* --as db-dump"/);
+    t.regex(oneLine(deploy().stderr), /volume db starts empty, but target main has earlier backups .* --as db-dump"/);
     t.is(running(cluster, "db").length, 1);
     t.regex(outcome("why").stdout, /it has started empty/);
     asksForChoice(good);
@@ -109,7 +111,10 @@ test("after a loss, the backups of the data are found and offered, and those of 
     await loseHost();
     await cluster.startDaemon("host1");
     await untilReady();
-    t.regex(createTarget().stderr, /^tsctl: warning: the location has backups of cluster .* the target is read-only/);
+    t.regex(
+      oneLine(createTarget().stderr),
+      /^tsctl: warning: the location has backups of cluster .* the target is read-only/,
+    );
     t.regex(tsctl("backup-target ls"), /main .*\(read-only\)/);
     t.regex(tsctl("backup ls uploads"), /NODE +MAKER\n.* host1 +\w{12}\n/);
     t.regex(outcome("backup create --cluster").stderr, /backup target main is read-only/);
@@ -117,14 +122,14 @@ test("after a loss, the backups of the data are found and offered, and those of 
       "service create --name s --mount source=s,target=/s --label tswarm.backup.schedule=@daily -- true";
     t.like(outcome(scheduled), { status: 1, stdout: "" });
     t.regex(
-      outcome("backup restore --as copy uploads").stderr,
+      oneLine(outcome("backup restore --as copy uploads").stderr),
       /backup \w+ was not made by this cluster; it was made by/,
     );
     tsctl("backup-target update --take-over main");
     t.notRegex(tsctl("backup ls uploads"), /MAKER/);
     tsctl("volume create uploads");
     const created = outcome("service create --name web --mount source=uploads,target=/mnt -- sleep 1000000");
-    t.regex(created.stderr, /volume uploads starts empty, .*"tsctl backup restore uploads"/);
+    t.regex(oneLine(created.stderr), /volume uploads starts empty, .*"tsctl backup restore uploads"/);
     t.regex(outcome("why web").stdout, /it has started empty/);
     tsctl("volume restore uploads --force");
     t.notRegex(outcome("why web").stdout, /started empty/);

@@ -1,4 +1,5 @@
 /** Restores the real Redis in containers: from a dump that is a file, and as members that replicate. */
+
 import { execFile } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { mkdirSync, writeFileSync } from "node:fs";
@@ -6,6 +7,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import test from "ava";
 import { Cluster } from "../../scripts/fabric/cluster.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { baseImageOf } from "../cluster/replication/bed.js";
 import { STEADY_LEADER } from "../cluster/with-cluster.js";
 import { dumpRecipe } from "./recipes.js";
@@ -60,7 +62,7 @@ test.serial("a file that the server has overwritten is not switched to, and an o
   await tsctl("backup create data");
   const failed = await outcome("backup restore data --force");
   t.is(failed.status, 1);
-  t.regex(failed.stderr, /the volume has only .* after loading a dump .*load-offline=true/);
+  t.regex(oneLine(failed.stderr), /the volume has only .* after loading a dump .*load-offline=true/);
   await untilKeys("one.1", KEYS);
   await tsctl("backup create data");
   t.regex(await tsctl("backup ls"), /^data +nas +unloadable /m);

@@ -1,9 +1,11 @@
 /** Renames a stack on real nodes, and follows the advice of the deployment's warning. */
+
 import { randomBytes } from "node:crypto";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { until } from "../../scripts/fabric/poll.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { withCluster } from "../cluster/with-cluster.js";
 
 test("the warning's advice takes the data along, with a target and without one", async (t) => {
@@ -49,7 +51,7 @@ test("the warning's advice takes the data along, with a target and without one",
     const [create = "", restore = ""] = /"tsctl (.*)"/.exec(warning)![1]!.split(" && tsctl ");
     tsctl(create);
     t.regex(outcome(restore.replace(" --replace", "")).stderr, /market_data already exists.*--replace/);
-    t.regex(outcome(restore).stderr, /replaces volume market_data.*\n.*nothing was changed, .* add --force/);
+    t.regex(oneLine(outcome(restore).stderr), /replaces volume market_data.*\n.*nothing was changed, .* add --force/);
     tsctl(restore, "--force");
     await untilData("market", "shop");
     t.regex(tsctl("volume ls"), /market_data\.before-restore-/);

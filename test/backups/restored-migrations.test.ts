@@ -1,10 +1,12 @@
 /** Restores a backup from before three kinds of migrations on a real engine, and runs the command that is named. */
+
 import { randomBytes } from "node:crypto";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { makeImage } from "../../scripts/fabric/image.js";
 import { RestoresService } from "../../src/api/generated/tswarm/v1/restores.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { listPins } from "../../src/operations/volumes/pins.js";
 import { running, STEADY_LEADER, tasks, withCluster } from "../cluster/with-cluster.js";
 import { connect } from "../dashboard/server/client.js";
@@ -83,7 +85,7 @@ test("a restore and a deployment name the command that migrates again, and a res
     });
     t.is(running(cluster, "shop_db")[0]?.id, db!.id);
     tsctl("exec shop_db.1 rm /data/hold");
-    t.regex((await restoring).stderr, /to migrate again: .*shop_job/);
+    t.regex(oneLine((await restoring).stderr), /to migrate again: .*shop_job/);
     await untilFiles("job1 seed1 step1");
   });
 });

@@ -1,4 +1,5 @@
 /** Tests SQLite databases that are mounted as single files, on real nodes with engines and the real restic. */
+
 import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { mkdirSync, readFileSync, realpathSync, writeFileSync } from "node:fs";
@@ -8,6 +9,7 @@ import type { Cluster } from "../../scripts/fabric/cluster.js";
 import { dockerToolsEnvironment } from "../../scripts/fabric/docker-tools.js";
 import { makeImage } from "../../scripts/fabric/image.js";
 import { BUILD } from "../../scripts/fabric/programs.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { directoryVolumeName } from "../../src/model/volumes/volume-directories.js";
 import { releasedBuild } from "../cluster/released-build.js";
 import { running, STEADY_LEADER, withCluster } from "../cluster/with-cluster.js";
@@ -130,7 +132,7 @@ test.serial("a project's database is backed up on a schedule with its log, and f
 
     await sql("shop_app", "INSERT INTO rows VALUES (1)");
     t.regex(
-      await tsctl("backup create", name),
+      oneLine(await tsctl("backup create", name)),
       /side file \/app\.db-wal is not in the mount; the backup has the commits/,
     );
     await sql("shop_app", "INSERT INTO rows VALUES (2)");
@@ -178,7 +180,7 @@ test.serial("a database that is taken over, or sent to a volume, is backed up wi
     ] as const) {
       await sql(service, "INSERT INTO rows VALUES (1)");
       t.regex(
-        await tsctl("backup create", name),
+        oneLine(await tsctl("backup create", name)),
         /side file \/app\.db-wal is not in the mount; the backup has the commits/,
       );
       await sql(service, "INSERT INTO rows VALUES (2)");

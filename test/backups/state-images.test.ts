@@ -1,4 +1,5 @@
 /** Backs up the cluster's own images with its state, from a leader that has no copy of them, and restores them. The tests build on each other. Needs root. */
+
 import { spawnSync } from "node:child_process";
 import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -8,6 +9,7 @@ import { imageParts } from "../../scripts/fabric/image.js";
 import { DAEMON } from "../../scripts/fabric/programs.js";
 import { blobFile } from "../../src/agent/images/cluster/blob-store.js";
 import { IMAGE_BLOBS } from "../../src/agent/images/cluster-images.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { openChannel } from "../../src/rpc/client-call.js";
 import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.js";
 import { seededContent } from "../chance.js";
@@ -119,7 +121,7 @@ slowTest("a target that is too small for the images still gets the state", (t) =
   tsctl(`backup-target create small --repository ${small} --password-secret key`);
   const { status, stderr } = backUp("small");
   t.is(status, 0, stderr);
-  t.regex(stderr, /was backed up, but without the images that were pushed to the cluster: .* is full/);
+  t.regex(oneLine(stderr), /was backed up, but without the images that were pushed to the cluster: .* is full/);
   t.regex(restore(join(cluster.directory, "without"), small).stdout, /This backup has no images\./);
   tsctl("backup-target rm --force small");
 });
@@ -142,7 +144,7 @@ slowTest("a restore checks the space first, and a damaged layer does not cost th
 
 slowTest("a pre-start step repeats a failed pull", (t) => {
   const create = `service create --name stepped --pre-start true --image ${lost.name}`;
-  t.regex(cluster.outcome(create.split(" ")).stderr, /pre-start step 1 of 1 failed: .*push the image again/);
+  t.regex(oneLine(cluster.outcome(create.split(" ")).stderr), /pre-start step 1 of 1 failed: .*push the image again/);
   t.deepEqual(
     tasks(cluster, "stepped-pre-start").map(({ currentState }) => currentState),
     ["rejected", "rejected", "rejected"],

@@ -1,8 +1,10 @@
 /** Tests `tsctl backup restore` on real nodes, with the real restic and a repository in a folder. */
+
 import { randomBytes } from "node:crypto";
 import { mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { heartbeatSeconds, running, tasks, withCluster } from "../cluster/with-cluster.js";
 
 test("a volume is restored in place, beside itself, on another node, and after its node is lost", async (t) => {
@@ -35,7 +37,7 @@ test("a volume is restored in place, beside itself, on another node, and after i
 
     const unconfirmed = restore("data");
     t.is(unconfirmed.status, 2);
-    t.regex(unconfirmed.stderr, /replaces volume data on node host1.*\n.*nothing was changed, .* add --force/);
+    t.regex(oneLine(unconfirmed.stderr), /replaces volume data on node host1.*\n.*nothing was changed, .* add --force/);
     const inPlace = restore("data --force");
     t.like(inPlace, { status: 0, stdout: "data\n" }, inPlace.stderr);
     const kept = /host1 keeps the previous data as (\S+)/.exec(inPlace.stderr)?.[1];
@@ -52,7 +54,7 @@ test("a volume is restored in place, beside itself, on another node, and after i
 
     await cluster.powerOff("host2");
     await cluster.until("host2 is down", () => /host2 +Down/i.test(tsctl("node ls")));
-    t.regex(restore("data").stderr, /make sure that the host is off\n.*add --force/);
+    t.regex(oneLine(restore("data").stderr), /make sure that the host is off\n.*add --force/);
     tsctl("node rm --force host2");
     await cluster.until("the task names the remedy", () =>
       tasks(cluster, "db").some(({ error }) => error.includes('"tsctl backup restore data"')),

@@ -39,7 +39,7 @@ test("remarks say why a certificate is missing or old, once for all hosts with t
   const unmet = [{ serviceId: "s1", serviceName: "old", text: "route h0.test/ is served by service web" }];
   t.deepEqual(remarkLines({ ...status, unmet }, NOW_MS), [
     "service old: route h0.test/ is served by service web",
-    "h1.test, h2.test: no certificate: port 80 is closed: open it (next attempt in 15 minutes)",
+    "h1.test, h2.test: no certificate: port 80 is closed; open it (next attempt in 15 minutes)",
     "h3.test: not renewed: port 80 is closed",
   ]);
 });

@@ -55,7 +55,7 @@ test("doctor warns of what is unencrypted, only where the data path has a public
   const found = (setting: string, nodes: readonly Node[], ...networks: readonly Network[]) => {
     const cluster = ClusterSpec.fromPartial({ annotations: { labels: { [DEFAULT_ENCRYPTION_LABEL]: setting } } });
     const findings = assessEncryption(cluster, nodes, networks).map(findingJson);
-    return findings.map(({ state, reason }) => `${state}: ${reason.split(/[:,]/)[0]}`);
+    return findings.map(({ state, reason }) => `${state}: ${reason.split(/[:;,]/)[0]}`);
   };
   const hidden = node("a", "10.0.0.1");
   const open = node("b", "198.51.100.2");
@@ -63,7 +63,7 @@ test("doctor warns of what is unencrypted, only where the data path has a public
   t.deepEqual(found("none", [hidden], ...clear), []);
   t.deepEqual(found("none", [hidden, open], ...clear), [
     "warn: new networks are not encrypted",
-    "warn: the ingress network",
+    "warn: the ingress network is not encrypted",
     "warn: 1 network is not encrypted (back)",
   ]);
   t.deepEqual(found("ipsec", [open], network("ingress", { encrypted: "" })), ["pass: all networks are encrypted"]);

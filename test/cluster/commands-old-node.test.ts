@@ -1,5 +1,7 @@
 /** Tests what `port-forward`, `cp`, `net capture` and `run` say of a manager and a node of 0.3.0. */
+
 import test from "ava";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { releasedBuild } from "./released-build.js";
 import { withCluster } from "./with-cluster.js";
 
@@ -17,7 +19,7 @@ test("a manager or a node of 0.3.0 is named in one line", async (t) => {
       }
       const run = cluster.outcome(["run", "db", "--", "echo", "ran"]);
       t.like(run, { status: 1, stdout: "" });
-      t.regex(run.stderr, /^tsctl: cannot run a task of db: .*\n$/);
+      t.regex(oneLine(run.stderr), /^tsctl: cannot run a task of db: .*\n$/);
       t.regex(run.stderr, reasonOfRun);
     };
     assertRefused("a manager runs Docker or", /a manager runs an older tswarm without one-off tasks/);

@@ -139,12 +139,14 @@ test("managers are promoted, demoted, lost, replaced, forced, locked; tasks go o
     const create = (name: string) => ["service", "create", "-d", "--name", name, "--", "true"];
     await cluster.until("the quorum is missed", () => {
       const { status, stderr } = story.run("host1", create("early"));
-      return status === 1 && /^tsctl: The swarm does not have a leader\. [^\n]*more than half[^\n]*\n$/.test(stderr);
+      return (
+        status === 1 && /^tsctl: The swarm does not have a leader\. [^\n]*more than half[^\n]*\n$/.test(oneLine(stderr))
+      );
     });
     const read = story.run("host1", ["node", "ls", "--format", "json"]);
     t.is(read.status, 1, "what is read may be old, and the status says so");
     t.regex(
-      read.stderr,
+      oneLine(read.stderr),
       /^tsctl: the managers have had no leader for [^\n]*; the output shows the state at \d{4}-\S+Z; nothing can be changed [^\n]*\n$/,
     );
     const known = JSON.parse(read.stdout) as readonly NodeRow[];

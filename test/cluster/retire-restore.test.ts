@@ -2,6 +2,7 @@
  * Tests `node retire --restore` on real nodes with engines, restic and PostgreSQL, for projects that were taken over
  * from the real Compose. Each host has a file system of its own at the projects' path.
  */
+
 import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
@@ -12,6 +13,7 @@ import { Cluster } from "../../scripts/fabric/cluster.js";
 import { dockerToolsEnvironment } from "../../scripts/fabric/docker-tools.js";
 import { makeImage } from "../../scripts/fabric/image.js";
 import { BUILD } from "../../scripts/fabric/programs.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { directoryVolumeName } from "../../src/model/volumes/volume-directories.js";
 import { DockerCliUser } from "../engine-api/docker-cli-user.js";
 import { postgresImage } from "../https/application/images.js";
@@ -136,7 +138,7 @@ test.serial("one command brings back a project with a database, a folder and a s
   await cluster.until("the database is back", () => nodesOf("shop_db").length + nodesOf("shop_web").length === 2);
   await sql(t, "INSERT INTO orders VALUES (26)");
   await inTask(t, "shop_web", "echo later >/uploads/b");
-  t.regex(await tsctl(t, 1, "node retire --restore --yes host2"), /host2 is not down; nothing was changed/);
+  t.regex(oneLine(await tsctl(t, 1, "node retire --restore --yes host2")), /host2 is not down; nothing was changed/);
 
   await cluster.stopDaemon("host2", "SIGKILL");
   await cluster.until("host2 is down", () => /host2 +Down/.test(cluster.control(["node", "ls"])));

@@ -1,10 +1,12 @@
 /** Deploys a stack while the containers of its Compose project still run. Needs root. */
+
 import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { makeImage } from "../../scripts/fabric/image.js";
 import { localSockets } from "../../src/model/nodes/local-sockets.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { running, withCluster } from "./with-cluster.js";
 
 const DATA = "/var/lib/postgresql/data";
@@ -40,7 +42,10 @@ test("a container's database is never joined by a second server, and its volumes
       tsctl(`${create} --image postgres:15`),
       docker(`${create} postgres:15`),
     ]) {
-      t.regex(stderr, /container shop-db-1 on node host2 already runs PostgreSQL .*"docker compose -p shop down"/);
+      t.regex(
+        oneLine(stderr),
+        /container shop-db-1 on node host2 already runs PostgreSQL .*"docker compose -p shop down"/,
+      );
       t.is(status, 1);
     }
     t.is(tsctl("service ls --quiet").stdout, "");

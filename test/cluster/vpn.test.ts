@@ -1,10 +1,12 @@
 /** Tests three managers on a mesh VPN like Tailscale, with an MTU of 1280, a round trip of 100 ms, and an interface that comes and goes. */
+
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { sandboxOfTask } from "../../scripts/demo/task-process.js";
 import { leaderSeenBy } from "../../scripts/fabric/control-client.js";
 import { BUILD } from "../../src/host/installation.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { BACKEND, CA, CLIENT, HttpsBed } from "../https/bed.js";
 import { LINK, PROGRAMS, Tailnet } from "./vpn/tailnet.js";
 import { running } from "./with-cluster.js";
@@ -89,7 +91,7 @@ step("a cluster begins on an interface that appears after the daemons have start
   const init = ["init", "--advertise-addr", LINK];
   const early = await cluster.outcomeMeanwhile(init);
   t.is(early.status, 1);
-  t.regex(early.stderr, /tailscale0: .*network interface/);
+  t.regex(oneLine(early.stderr), /tailscale0: .*network interface/);
   for (const host of [...HOSTS, CLIENT]) await tailnet.up(host);
   await bed.tsctl(...init);
   const token = (await bed.tsctl("join-token", "--quiet", "manager")).trim();

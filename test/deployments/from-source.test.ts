@@ -58,7 +58,7 @@ slowTest("a stack is built and runs on nodes that have no image and no registry"
   const { stdout, stderr } = await bed.succeed(`${DEPLOY} --build --strict`);
   t.regex(stdout, /^(?:(?:network|service) shop_\w+ created\n){3}$/);
   t.regex(stderr, /^building web, worker for linux\/\w+$/m);
-  t.regex(stderr, /^shop_web:latest: sent 2 of 2 layers \(.*\); kept on 2 nodes$/m);
+  t.regex(oneLine(stderr), /^shop_web:latest: sent 2 of 2 layers \(.*\); kept on 2 nodes$/m);
   t.is(taskIds("shop_web").length, 2);
   t.is(await versionOf("shop_worker"), "v1");
 });
@@ -153,7 +153,7 @@ slowTest("a pipeline builds its stack, but its names do not stand for those of a
   await bed.succeed(`tsctl image push localhost:1/proxy:3 ${asPipeline}`);
   const { stderr } = await bed.run("tsctl service create --name proxy --replicas 0 --image localhost:1/proxy:3");
   t.regex(
-    stderr,
+    oneLine(stderr),
     /^the cluster's image tswarm.internal\/localhost-1\/proxy:3 is not used, .* limited access pushed it; to use that image, write/,
   );
   t.notRegex((await bed.succeed("tsctl service ls --filter name=proxy")).stdout, /tswarm.internal/);
@@ -164,7 +164,7 @@ slowTest("a stack may use the full name, and is warned of a VOLUME without a mou
   await bed.succeed("tsctl image push db:1");
   bed.write({ "db.yaml": "services: { db: { image: tswarm.internal/db:1, deploy: { replicas: 0 } } }" });
   const deploy = "tsctl stack deploy --verify 0s -c db.yaml data";
-  t.regex((await bed.succeed(deploy)).stderr, /^tsctl: warning: .*\/data/);
+  t.regex(oneLine((await bed.succeed(deploy)).stderr), /^tsctl: warning: .*\/data/);
   t.regex((await bed.succeed(deploy)).stderr, /^nothing to change/);
 });
 

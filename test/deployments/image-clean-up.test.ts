@@ -1,8 +1,10 @@
 /** Tests which images a node removes and which it keeps, and the limit on logs. The tests build on each other. */
+
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { chosenEngine } from "../../scripts/fabric/engine-choice.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { seededContent } from "../chance.js";
 import { documentedKeys } from "../cli/documentation.js";
 import { tasks } from "../cluster/with-cluster.js";
@@ -204,5 +206,5 @@ test.serial("a container that can never start ends the wait with its error", (t)
   const words = ["--name", "broken", "--restart-delay", "100ms", "--entrypoint", "/missing", "--timeout", "2m"];
   const { status, stderr } = cluster.outcome(["service", "create", ...words, "--image", registry.image("app:last")]);
   t.is(status, 1);
-  t.regex(stderr, /service broken failed to start: task broken\.1 failed \d times: .*\/missing.*no such file/);
+  t.regex(oneLine(stderr), /service broken failed to start: task broken\.1 failed \d times: .*\/missing.*no such file/);
 });

@@ -61,7 +61,10 @@ slowTest("an image that lacks the platform is refused", async (t) => {
     await refusal("tsctl image push third:1"),
     `1 tsctl: your Docker does not have image third:1 for linux/s390x${pull}`,
   );
-  t.regex(await refusal("tsctl image push --platform linux/ppc64le both:1"), /^1 .*, not for linux\/ppc64le; /);
+  t.regex(
+    oneLine(await refusal("tsctl image push --platform linux/ppc64le both:1")),
+    /^1 .*, not for linux\/ppc64le; /,
+  );
 });
 
 slowTest("Debian's client, which cannot name a platform, pushes what it can export", async (t) => {

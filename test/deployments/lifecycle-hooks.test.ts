@@ -1,9 +1,11 @@
 /** Hooks of containers, from a Compose file to what tsctl shows. */
+
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { Cluster } from "../../scripts/fabric/cluster.js";
 import { makeImage } from "../../scripts/fabric/image.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { running, STEADY_LEADER } from "../cluster/with-cluster.js";
 
 let cluster: Cluster;
@@ -42,7 +44,7 @@ test.serial("an existing service gains hooks with the flag, and a failed pre_sto
   };
   t.like(await deploy({}), { status: 0 });
   const [first] = running(cluster, "shop_db");
-  t.regex((await deploy(hooks)).stderr, /keeps running without pre_stop, .*--apply-ignored-keys/);
+  t.regex(oneLine((await deploy(hooks)).stderr), /keeps running without pre_stop, .*--apply-ignored-keys/);
   t.is(running(cluster, "shop_db")[0]!.id, first!.id);
   t.like(await deploy(hooks, "--apply-ignored-keys"), { status: 0 });
   t.deepEqual(log(), ["signal", "1234 /out b"]);

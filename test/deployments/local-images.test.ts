@@ -1,6 +1,8 @@
 /** Tests the deployment of images that are built on the nodes, and that no registry has. */
+
 import test from "ava";
 import { makeImage } from "../../scripts/fabric/image.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { apiSpec, ImageUser, QUICK, QUICK_DEPLOY } from "./image-user.js";
 import { release, useRegistryCluster } from "./registry-bed.js";
 
@@ -41,7 +43,7 @@ test.serial("tsctl stack deploy deploys a rebuilt image, and says what it does",
 
   await bed().cluster.engines.load(makeImage({ tags: ["built:1"], config: { Cmd: ["/nowhere"] } }));
   const failed = bed().cluster.outcome(["stack", "deploy", "--rollback-on-failure", "-c", file, "shop"]);
-  t.regex(failed.stderr, /^tsctl: .* failed, and was rolled back$/m);
+  t.regex(oneLine(failed.stderr), /^tsctl: .* failed, and was rolled back$/m);
   await user.expect("shop_web", "v3");
 });
 

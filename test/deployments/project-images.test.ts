@@ -1,4 +1,5 @@
 /** Tests the images of Compose projects with real engines and registries: logins, pull policies, `pull` and `build`. */
+
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
@@ -6,6 +7,7 @@ import { makeImage } from "../../scripts/fabric/image.js";
 import { REGISTRY_USER, Registry } from "../../scripts/fabric/registry.js";
 import { runCommandLine } from "../../src/cli/command-line.js";
 import { processTerminal } from "../../src/cli/terminal.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { ImageUser, QUICK_DEPLOY } from "./image-user.js";
 import { release, useRegistryCluster } from "./registry-bed.js";
 
@@ -61,7 +63,7 @@ test.serial("a login is sent only when the nodes need it, and the user agrees", 
   const other = { image: open.image("app:1") };
   write({ web: { image: registry.image("app:1") }, other });
   t.regex(
-    await run("up", 1),
+    oneLine(await run("up", 1)),
     /^tsctl: nothing was changed: host1 cannot pull \S+ without a login; add --with-registry-auth/,
   );
   t.regex(await run("up", 1, "n"), /Send your login for \S+ to the cluster\? \[y\/N\] tsctl: nothing was changed/);
@@ -93,7 +95,7 @@ test.serial("a service that was rejected is asked about, and pull renews a copy"
   writeFileSync(join(bed().cluster.directory, "config.json"), "{}");
   t.regex(await run("up", 1), /was rejected/);
   writeFileSync(join(bed().cluster.directory, "config.json"), logins);
-  t.regex(await run("up", 1), /^tsctl: nothing was changed: .* add --with-registry-auth/);
+  t.regex(oneLine(await run("up", 1)), /^tsctl: nothing was changed: .* add --with-registry-auth/);
   await run("up --keep-images");
   const tasks = await user.expect("again_web", "v1");
   await registry.push("late:1", release("v2"));

@@ -10,6 +10,7 @@ import { accessLogPath } from "../../src/agent/ingress/access-log/log-file.js";
 import { openConnection } from "../../src/client/open-connection.js";
 import { BUILD } from "../../src/host/installation.js";
 import type { RequestLine } from "../../src/model/ingress/access-log.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { readAccessLogs } from "../../src/operations/ingress/access-log.js";
 import { CLIENT } from "./bed.js";
 import { useHttpsBed } from "./use-bed.js";
@@ -87,7 +88,7 @@ test.serial(
       "--service=none",
       "--http-host=a/b",
     ]) {
-      t.regex((await logs(wrong)).stderr, /^tsctl: .*(6xx|me|api|soon|none|a\/b)/);
+      t.regex(oneLine((await logs(wrong)).stderr), /^tsctl: .*(6xx|me|api|soon|none|a\/b)/);
     }
 
     await bed().tsctl("service", "update", "--label-add", "tswarm.http.allow=192.0.2.0/24", "shop");
@@ -160,7 +161,7 @@ test.serial("a full disk fails no request, and the lost lines are counted", asyn
   t.is((await get("host1", "/full/[1-50]")).match(/"service":"shop"/g)?.length, 50);
   await untilSays(() => metrics("host1"), /tswarm_ingress_access_log_lost_lines_total 50 /);
   await untilWhySays(/access log: in the last hour, 50 lines got lost because the disk was full/, "host1");
-  t.regex((await logs("--node", "host1")).stderr, /node host1: .* the disk was full/);
+  t.regex(oneLine((await logs("--node", "host1")).stderr), /node host1: .* the disk was full/);
   cluster.run("host1", ["rm", `${folder}/filler`]);
   await get("host1", "/again");
   await untilSays(async () => (await logs("--node", "host1")).stderr, /node host1 at \S+: 50 lines got lost/);

@@ -1,8 +1,10 @@
 /** Tests updates whose tasks listen late or elsewhere, and what their rollbacks keep, on two nodes with proxies. Needs root. */
+
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { sandboxNamespace } from "../../overlay/names.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { ask } from "../agent/mesh/ask.js";
 import { running } from "../cluster/with-cluster.js";
 import { useHttpsBed } from "./use-bed.js";
@@ -126,7 +128,7 @@ test.serial("the rollback at the deadline keeps the address of a port and the ac
   const { status, stderr } = await tsctl(`service update --env-add PORTS=9000 ${restrict} db`);
   t.is(status, 1);
   t.regex(
-    stderr,
+    oneLine(stderr),
     /rollback completed; access stays restricted by the update's labels tswarm.http.allow, tswarm.publish-on$/m,
   );
   t.regex(await bed().curl(...bed().via("host1"), "http://db.test:5432/"), /^curl: \(7\)/);

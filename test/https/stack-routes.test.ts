@@ -1,8 +1,10 @@
 /** Tests how `tsctl` deploys HTTP routes, against a real manager. */
+
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { routeTable } from "../../src/manager/features/ingress/route-table.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { selfSignedCertificate } from "../../src/security/pki/self-signed.js";
 import { execute } from "../cli/run.js";
 import { TestCluster } from "../manager/test-cluster.js";
@@ -46,7 +48,7 @@ test("one deployment swaps hosts, adds a canary or renames a service, but a rout
   t.like(await deploy(renamed), { status: 1, stdout: "" });
   const twice = await deploy(compose({ three: A, two: A }), "--prune");
   t.regex(
-    twice.stderr,
+    oneLine(twice.stderr),
     /nothing was changed: service shop_three: route a.test\/ is already in use by service shop_two/,
   );
   t.is((await deploy(renamed, "--prune")).status, 0);
@@ -66,7 +68,7 @@ test("a certificate in a stack's secret is checked before the deployment, also w
   };
   t.is((await deployFor("a.test")).status, 0);
   t.regex(
-    (await deployFor("b.test")).stderr,
+    oneLine((await deployFor("b.test")).stderr),
     /nothing was changed: service shop_web: .* is for b.test, not for a.test/,
   );
   t.is((await deployFor("a.test")).status, 0);
@@ -87,7 +89,7 @@ test("a stack brings its passwords and its login service, and a bad password fil
   t.is(first.status, 0, first.stderr);
   t.notRegex(first.stderr, /closed|not used/);
   const bad = await deployWith("ann:hunter2\n");
-  t.regex(bad.stderr, /the passwords of shop_app: line 1 has a password in clear text.*; nothing was changed/);
+  t.regex(oneLine(bad.stderr), /the passwords of shop_app: line 1 has a password in clear text.*; nothing was changed/);
   t.deepEqual(state(), { unmet: [], files: [line("ann")] });
   t.is((await deployWith(line("bob"))).status, 0);
   t.deepEqual(state(), { unmet: [], files: [line("bob")] });

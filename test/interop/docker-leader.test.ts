@@ -1,4 +1,5 @@
 /** A dockerd joins a tswarm cluster as a manager, and leads it for a while. */
+
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
@@ -8,6 +9,7 @@ import type { DockerSwarm } from "../../scripts/fabric/docker-swarm.js";
 import { makeImage } from "../../scripts/fabric/image.js";
 import { type VolumePin, VolumePinsService } from "../../src/api/generated/tswarm/v1/volume_pins.js";
 import { localSockets } from "../../src/model/nodes/local-sockets.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { callUnary, openChannel } from "../../src/rpc/client-call.js";
 import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.js";
 import { seededContent } from "../chance.js";
@@ -189,7 +191,7 @@ async function promoteWithDelay({ t, cluster, mixed }: Scene): Promise<void> {
   const open = cluster.block("t2", { port: 2377, direction: "in", reject: true });
   await mixed.until("t1", ["node", "promote", "t2"]);
   const { stderr } = await cluster.outcomeMeanwhile(["node", "demote", "t2"], "t1");
-  t.regex(stderr, /demoting a node whose manager has never started .*"tsctl debug transfer t1"/);
+  t.regex(oneLine(stderr), /demoting a node whose manager has never started .*"tsctl debug transfer t1"/);
   open();
 }
 

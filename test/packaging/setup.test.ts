@@ -1,10 +1,12 @@
 /** Runs `tsctl setup` as an unprivileged user against hosts with a real sshd and systemd: what it refuses, what real hosts put in its way, and kills. */
+
 import { once } from "node:events";
 import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { buildPackage } from "../../scripts/package/build-package.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { probe } from "../kernel/probes.js";
 import { PROJECT } from "../sources.js";
 import { startSshd } from "../sshd.js";
@@ -98,7 +100,7 @@ test.serial("setup works through sudo with a password, a locked apt and ufw, and
   for (const bed of beds.slice(0, 2)) {
     await bed.run("echo admin:secret | chpasswd; echo 'admin ALL=(ALL) ALL' >/etc/sudoers.d/admin");
   }
-  t.regex(unwrapped((await laptop.attempt(`${SETUP} admin@host1`)).stderr), /admin@host1: sudo .*password/);
+  t.regex(oneLine(unwrapped((await laptop.attempt(`${SETUP} admin@host1`)).stderr)), /admin@host1: sudo .*password/);
   // The lock is held until apt has been refused once.
   await beds[0]!.run(`systemd-run --unit=upgrades perl -e 'use Fcntl; open(my $f, ">", "/var/lib/dpkg/lock-frontend");
     my $lock = pack("s s x4 q q i x4", F_WRLCK, 0, 0, 0, 0); fcntl($f, F_SETLK, $lock) or die;

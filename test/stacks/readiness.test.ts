@@ -71,7 +71,7 @@ for (const [title, labels, keys, warning] of [
   ["the check of an image", { ...KEEP, [CHECK]: "a" }, CONTAINER, /^$/],
   ["a disabled health check", KEEP, { ...CONTAINER, healthcheck: { disable: true } }, /no effect without a health/],
   ["a process without a health check", KEEP, PROCESS, /no effect without a health check/],
-  ["an unhealthy job", KEEP, JOB, /tasks of a job/],
+  ["an unhealthy job", KEEP, JOB, /of no use for a job/],
   ["the primary of a job", { [CHECK]: "a" }, JOB, /no use for a job/],
   ["times without a check", { [`${CHECK}.retries`]: "2" }, CONTAINER, /retries has no effect without the label/],
 ] as const) {

@@ -126,7 +126,10 @@ const REFUSED: readonly (readonly [keys: string, beginning: string])[] = [
   ["devices: ['/dev/a,/dev/b']", 'devices[0]: "/dev/a,/dev/b" is not a device'],
   ["devices: [{target: /dev/a}]", "devices[0]: the device has no source"],
   ["security_opt: [apparmor=mine]", 'security_opt[0]: "apparmor=mine": custom AppArmor profiles are not supported'],
-  ["security_opt: [systempaths=other]", 'security_opt[0]: "systempaths=other": use systempaths=unconfined'],
+  [
+    "security_opt: [systempaths=other]",
+    'security_opt[0]: "systempaths=other" cannot be set here; use systempaths=unconfined',
+  ],
   ["security_opt: [colour=red]", 'security_opt[0]: "colour=red" is not a valid security option'],
   ["security_opt: [seccomp=no.json]", "security_opt[0]: cannot read no.json: no such file or directory"],
   [

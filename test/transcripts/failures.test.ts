@@ -60,7 +60,7 @@ async function play(t: ExecutionContext, step: Step, folder: string): Promise<St
   }
   const tooWide = lines.filter((line) => line.length > COLUMNS);
   t.deepEqual(tooWide, []);
-  return { ...step, lines: [...withoutProgress(lines).map(withoutIds), `[${status}]`] };
+  return { ...step, lines: [...withoutProgress(lines).map(withoutChance), `[${status}]`] };
 }
 
 /** What precedes the last error depends on the moment at which tsctl has looked, and becomes one line. */
@@ -69,7 +69,10 @@ function withoutProgress(lines: readonly string[]): readonly string[] {
   return errorAt <= 0 ? lines : ["…", ...lines.slice(errorAt)];
 }
 
-/** The ID of an object is random. Its stand-in is as long, so that lines break where they do for users. */
-function withoutIds(line: string): string {
-  return line.replace(/\b[a-z0-9]{25}\b/g, "x".repeat(25));
+/**
+ * The ID of an object is random, and a busy machine may count one more attempt. What replaces them is as long, so that
+ * lines break where they do for users.
+ */
+function withoutChance(line: string): string {
+  return line.replace(/\b[a-z0-9]{25}\b/g, "x".repeat(25)).replace(/failed \d times/, "failed N times");
 }

@@ -110,14 +110,14 @@ function serviceWith(container: object, labels: object = {}, constraints: string
 test("the volume of an image is lost unless the file mounts something in its place", (t) => {
   const mount = { type: MountType.VOLUME, source: "shop_web.1--data", target: "/data" };
   const before = serviceWith({ mounts: [{ ...mount, volumeOptions: { labels: { [IMAGE_VOLUME_LABEL]: "" } } }] });
-  t.regex(lostSettings(serviceWith({}), before, {})!, /without its data in \/data: use tsctl 0\.7\.0 or later$/);
+  t.regex(lostSettings(serviceWith({}), before, {})!, /without its data in \/data; use tsctl 0\.7\.0 or later$/);
   t.is(lostSettings(serviceWith({ mounts: [mount] }), before, {}), undefined);
   t.is(lostSettings(serviceWith({ mounts: [{ ...mount, source: "shop_named" }] }), before, {}), undefined);
 });
 
 test("--keep refuses 0.5.0, but not a later client that changes a service of 0.5.0 in place", (t) => {
   const [record, old] = [recordOf({ kept: ["./data"], paths: [IN_PLACE] }), serviceWith({ labels: {} })];
-  t.regex(lostSettings(old, serviceWith({}), record)!, /paths of --keep: use tsctl 0\.6\.0 or later$/);
+  t.regex(lostSettings(old, serviceWith({}), record)!, /paths of --keep; use tsctl 0\.6\.0 or later$/);
   t.is(lostSettings(old, old, record), undefined);
 });
 

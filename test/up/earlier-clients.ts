@@ -75,7 +75,7 @@ export function testEarlierClients(runEarlier: RunEarlier): void {
     const { up, earlier, spec } = await start(t, { volumes: ["/var/run/docker.sock:/var/run/docker.sock"] });
     await up();
     const before = spec();
-    t.regex((await earlier("0.5.0")) ?? "", /the constraint that keeps the project on one node: use tsctl 0\.6\.0/);
+    t.regex((await earlier("0.5.0")) ?? "", /the constraint that keeps the project on one node; use tsctl 0\.6\.0/);
     t.deepEqual(spec(), before);
   });
 

@@ -1,12 +1,13 @@
 /** Tests forgotten Compose files, and edits that a restart does not apply, against a real manager. */
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are variables of Compose files
-import { oneLine } from "../../src/model/text/message-parts.js";
+
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { systemClock } from "../../src/async/clock.js";
 import { commandWithFiles, formerFiles, recordOf } from "../../src/cli/up/former-files.js";
 import { findProject } from "../../src/cli/up/project.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { expectStatus } from "../cli/run.js";
 import { serveVolumes } from "../cli/serve-volumes.js";
 import { WITHOUT_HEARTBEATS } from "../manager/manager-group.js";
@@ -44,7 +45,7 @@ test("a forgotten file is refused, also by run and after down, until it is given
   await tsctl(`up ${BOTH}`);
   const refusal = await tsctl("up", 1);
   t.log(refusal);
-  t.regex(refusal, /^tsctl: nothing was changed: the last "tsctl up" read \S+prod.yaml, and this command does not\n/);
+  t.regex(refusal, /^tsctl: the last "tsctl up" read \S+prod.yaml, and this command does not\n/);
   t.regex(refusal, /shop_db would change: env PW\.\n.* up -f \S+compose.yaml -f \S+prod.yaml --no-wait\n$/s);
   t.notRegex(refusal, /hunter2|override/);
   await tsctl("up --dry-run", 1);

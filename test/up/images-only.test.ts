@@ -147,7 +147,7 @@ test("what else the files change is named, is in the history, and fails --strict
     'tsctl: warning: --images-only does not apply env CURRENCY of shop_web\n  To apply your files, run "tsctl up" with full access.\n';
   t.is(
     await pipeline("--images-only --strict", 1),
-    `${warning}tsctl: nothing was changed: --strict fails on the warning above\n`,
+    `${warning}tsctl: --strict fails on the warning above\n  No change was made.\n`,
   );
   t.deepEqual(images(), ["db:2", "web:2"]);
   await pipeline("--images-only --strict db");
@@ -214,13 +214,15 @@ test("a checkout without the private files finds each edit, and nothing else", a
     write({ "compose.yaml": file });
     const output = await pipeline("--images-only --dry-run");
     return [
-      ...output.matchAll(/warning: (?:--images-only does not apply |(?=cannot check whether your files))(.*)/g),
+      ...output.matchAll(
+        /warning: (?:--images-only does not apply |(?=cannot check whether your files))(cannot.*\n.*|.*)/g,
+      ),
     ].map(([, text]) => text);
   };
   t.deepEqual(await named(RICH), []);
   for (const [before, after, text] of EDITS) t.deepEqual(await named(RICH.replace(before, after)), [text]);
   t.regex(
     (await named(RICH.replace("command: migrate", "init: perhaps")))[0]!,
-    /^cannot check whether your files also change settings.*init/,
+    /^cannot check whether your files also change settings.*init/s,
   );
 });

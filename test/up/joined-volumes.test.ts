@@ -114,7 +114,7 @@ for (const [what, wishes, advice] of [
   [
     "the fewest moves",
     { all: mounts("x y z") },
-    /^service all would wait .*; to bring the volumes together, run "tsctl volume move x --to b"$/,
+    /^service all would not start, .*; to bring the volumes together, run "tsctl volume move x --to b"$/,
   ],
   ["a node that fits", { all: mounts("x y z", { task: on("a") }) }, /move y --to a && tsctl volume move z --to a"$/],
   ["a chain through a new volume", { p: mounts("x new"), q: mounts("new y z") }, /services p, q .* move x --to b"$/],

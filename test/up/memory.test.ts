@@ -1,7 +1,6 @@
 /** Tests what keeps `tsctl up` from leaving data or variables behind, also after `down`, against a real manager. */
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are variables of Compose files
 
-import { oneLine } from "../../src/model/text/message-parts.js";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
@@ -11,6 +10,7 @@ import { PINS } from "../../src/manager/features/storage/volumes/records.js";
 import { isOnNode } from "../../src/manager/task-rules/task-life.js";
 import { EXISTING_VOLUMES_LABEL } from "../../src/model/labels/task-label.js";
 import { OVERRIDES_LABEL } from "../../src/model/stacks/compose-meaning.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { mountsOf } from "../../src/model/workload.js";
 import { findPathsConfig, labelIn, pathsIn, writeLabel, writePaths } from "../../src/stacks/project/paths-record.js";
 import { expectStatus } from "../cli/run.js";
@@ -106,7 +106,8 @@ for (const how of ["by name", "at the engine's own socket"]) {
     if (how === "by name") await run(`volume rm ${DATA}`);
     else disk.clear();
     // A script may always pass the answer about untracked files.
-    for (const flags of ["", "--dry-run", "--copy-once data", "--start-empty data"]) t.regex(oneLine(await up(flags, 1)), GONE);
+    for (const flags of ["", "--dry-run", "--copy-once data", "--start-empty data"])
+      t.regex(oneLine(await up(flags, 1)), GONE);
     t.regex(await up("--allow-empty-volumes --copy-once data"), /1 file copied once/);
     await cluster.until("a task has the volume", () => tasks().length > 0);
     t.is(tasks()[0]!.annotations?.labels[EXISTING_VOLUMES_LABEL], undefined, "its node may create the volume");
@@ -150,7 +151,7 @@ for (const maker of ["this release", "0.5.0"]) {
     await down();
     t.notRegex(JSON.stringify(configs()), /hunter2|127\.0/);
     const refusal = await up("--strict", 1);
-    t.regex(refusal, /variable PW is no longer set, which would change env PASSWORD of service shop_db: /);
+    t.regex(refusal, /variable PW is no longer set, which would change env PASSWORD of service shop_db\n/);
     t.regex(refusal, /variable BIND is no longer set/);
     t.notRegex(refusal, /LEVEL/);
     await up("--strict", 0, env);

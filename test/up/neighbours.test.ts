@@ -1,4 +1,5 @@
 /** What tools on Docker's socket and the real `docker compose` see of a project's tasks, on two nodes. */
+
 import { execFile } from "node:child_process";
 import { chownSync, mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -6,6 +7,7 @@ import { promisify } from "node:util";
 import test from "ava";
 import { makeImage } from "../../scripts/fabric/image.js";
 import { BUILD } from "../../scripts/fabric/programs.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { execute, expectStatus } from "../cli/run.js";
 import { releasedBuild } from "../cluster/released-build.js";
 import { sharedCluster } from "../cluster/shared-cluster.js";
@@ -104,7 +106,7 @@ test.serial("such a project of tsctl 0.5.0 gets a warning, and keeps its tasks",
     const { status, stdout, stderr } = await execute(up);
     t.deepEqual([status, stdout], [0, ""], stderr);
     t.regex(
-      stderr,
+      oneLine(stderr),
       /warning: watcher sees only its own node through Docker's socket.*to bring the project onto one node, run "tsctl down" and then "tsctl up"/,
     );
     t.is(tasks(), before);

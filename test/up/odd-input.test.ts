@@ -89,8 +89,8 @@ test("a node that has the data is named with the device or the privilege that it
   const nodes = [node("plain"), node("other", "fuse"), node("stick", "ttyUSB0")];
   const service = load("devices: [/dev/ttyUSB0], volumes: [data:/data]");
   const textsOn = (id: string) => apartTexts(service, new Map([["shop_data", [id]]]), nodes).join();
-  t.regex(textsOn("plain"), /on node plain, which does not allow devices: start its tswarmd with --allow devices, or/);
-  t.regex(textsOn("other"), /does not have the device \/dev\/ttyUSB0: .*"tsctl volume move shop_data --to stick"$/);
+  t.regex(textsOn("plain"), /on node plain, which does not allow devices; start its tswarmd with --allow devices; or/);
+  t.regex(textsOn("other"), /does not have the device \/dev\/ttyUSB0; .*"tsctl volume move shop_data --to stick"$/);
   t.is(textsOn("stick"), "");
   const hold = strandedReason("shop_data", "other", nodes[1], { kind: "plugins" }, false, sampleTask(service.spec));
   t.regex(hold.text!, /^does not have the device \/dev\/ttyUSB0: connect/);

@@ -1,9 +1,11 @@
 /** A project of `tsctl up` on a node of 0.4.0, which knows no project files, and after that node's upgrade. */
+
 import { spawnSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { makeImage } from "../../scripts/fabric/image.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { releasedBuild } from "../cluster/released-build.js";
 import { withCluster } from "../cluster/with-cluster.js";
 import { release } from "../deployments/registry-bed.js";
@@ -20,7 +22,8 @@ test("up refuses a cluster of 0.4.0, and replaces the tasks that tsctl 0.5.0 has
     const up = ["-f", join(folder, "compose.yaml"), "up", "--resolve-image", "never", "--verify", "0s"];
     const page = () => cluster.control(["exec", "site_web", "cat", "/www/index.html"]);
     const why = () => cluster.outcome(["why", "site_web"]).stdout.replace(/\s+/g, " ");
-    const isRefused = () => t.regex(cluster.outcome(up).stderr, /nothing was changed: .*upgrade host1 first\n$/);
+    const isRefused = () =>
+      t.regex(oneLine(cluster.outcome(up).stderr), /nothing was changed: .*upgrade host1 first\n$/);
 
     isRefused();
     for (const kind of ["service", "secret", "config"]) t.is(cluster.control([kind, "ls", "-q"]), "", kind);

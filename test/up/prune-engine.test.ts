@@ -1,9 +1,11 @@
 /** Tests a project's folder after `tsctl down`, with the prunes of the real docker. */
+
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { makeImage } from "../../scripts/fabric/image.js";
 import { localSockets } from "../../src/model/nodes/local-sockets.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { expectStatus } from "../cli/run.js";
 import { sharedCluster } from "../cluster/shared-cluster.js";
 import { DockerCliUser } from "../engine-api/docker-cli-user.js";
@@ -37,7 +39,7 @@ test.serial("only a prune at the engine's own socket deletes a folder, and up no
 
     await tsctl("down");
     t.regex(await prune(cluster.engines.of("host1").socket), /shop_dir--data/);
-    t.regex(await tsctl("up", 1), /no reachable node has; .* --allow-empty-volumes/);
+    t.regex(oneLine(await tsctl("up", 1)), /no reachable node has; .* --allow-empty-volumes/);
     await tsctl("up --allow-empty-volumes");
     t.notRegex(await tsctl("exec shop_db ls /data"), /row/);
   });

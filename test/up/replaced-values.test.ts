@@ -1,7 +1,8 @@
 /** Tests the refusal to bring back a replaced value, and the names in plans, against a real manager. */
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are variables of Compose files
-import { oneLine } from "../../src/model/text/message-parts.js";
+
 import test, { type ExecutionContext } from "ava";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { expectStatus } from "../cli/run.js";
 import { Checkout, deployedValues, type Files, SHOP, startCluster } from "./team.js";
 import { playOrder } from "./team-orders.js";
@@ -33,7 +34,10 @@ test("a stale checkout is refused, also after down, until a flag confirms it", a
   t.regex(rotation, names);
   const refusal = await alice.up("", 1);
   t.log(refusal);
-  t.regex(refusal, /outdated values of PASSWORD, key\n +The variable PASSWORD in \S*\.env was replaced by .* UTC\.\n/);
+  t.regex(
+    refusal,
+    /outdated values of PASSWORD, key\n +No change was made\.\n +The variable PASSWORD in \S*\.env was replaced by .* UTC\.\n/,
+  );
   t.regex(refusal, /The secret key in \S*key.txt was replaced.*add --allow-replaced-values\.\n$/s);
   t.notRegex(rotation + refusal, /leaked|rotated|[0-9a-f]{16}/);
   t.regex(oneLine(await alice.up("--dry-run", 1)), REFUSED);

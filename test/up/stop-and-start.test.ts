@@ -1,5 +1,5 @@
 /** Tests `tsctl ps`, `stop`, `start` and `restart` against a real manager. */
-import { oneLine } from "../../src/model/text/message-parts.js";
+
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
@@ -7,6 +7,7 @@ import type { Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js
 import { EngineDescription, TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { ANONYMOUS_DATA_LABEL } from "../../src/model/labels/node-labels.js";
 import { isWanted } from "../../src/model/task-states.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { nameOf } from "../../src/rollout/plan/live-stack.js";
 import { AFTER_MIGRATION, startShop } from "../manager/deployments/shop.js";
 
@@ -117,7 +118,10 @@ test("start waits for the condition of a dependency, and says what it has not st
   const { compose, fates, settle, running } = await startProject(t, { web, db: service("db:1") });
   await compose("stop");
   fates.set("db:1", TaskState.STARTING);
-  t.regex(oneLine((await compose("start --wait-timeout 1 web", 1)).stderr), /web waits for db to be healthy.*not started: web/);
+  t.regex(
+    oneLine((await compose("start --wait-timeout 1 web", 1)).stderr),
+    /web waits for db to be healthy.*not started: web/,
+  );
   await settle("db:1", TaskState.RUNNING);
   await compose("start web");
   t.deepEqual(running(), ["db", "web"]);
@@ -190,7 +194,10 @@ test("a service that was scaled to 0 is reported, and starts only when it is nam
   for (const verb of ["up", "start", "restart"]) {
     await run("service scale --verify 0s shop_web=0");
     await compose("stop");
-    t.regex(oneLine((await compose(verb)).stderr), /service web was scaled to 0.*to start it, run "tsctl (up|start) web"/);
+    t.regex(
+      oneLine((await compose(verb)).stderr),
+      /service web was scaled to 0.*to start it, run "tsctl (up|start) web"/,
+    );
     t.deepEqual(running(), []);
     await compose(`${verb} web`);
     t.deepEqual(running(), ["web"]);
@@ -230,7 +237,10 @@ test("names, profiles and restart: true choose the services", async (t) => {
     worker: service("worker:1", { depends_on: ["db.main"] }),
     tool: service("tool:1", { profiles: ["debug"] }),
   });
-  t.regex(oneLine((await compose("start tool", 1)).stderr), /service tool is not deployed; to deploy it, run "tsctl up tool"/);
+  t.regex(
+    oneLine((await compose("start tool", 1)).stderr),
+    /service tool is not deployed; to deploy it, run "tsctl up tool"/,
+  );
   await compose("up tool");
   t.deepEqual(await changed("restart db.main"), ["db-main", "web"]);
   t.deepEqual(await changed("restart --no-deps db.main"), ["db-main"]);
@@ -238,9 +248,12 @@ test("names, profiles and restart: true choose the services", async (t) => {
   t.is((await compose("ps --services")).stdout, "tool\nweb\nworker\n");
   t.is((await compose("ps --services --orphans=false")).stdout, "web\nworker\n");
   t.is((await compose("ps --services --filter status=exited")).stdout, "db.main\n");
-  t.regex((await compose("stop")).stderr, /not stopped.*: tool\n$/);
+  t.regex((await compose("stop")).stderr, /not stopped.*: tool\n/);
   t.deepEqual(await changed("--profile debug stop"), ["tool"]);
-  t.regex(oneLine((await compose("start")).stderr), /they are not in the Compose files: tool; to start such a service, name it/);
+  t.regex(
+    oneLine((await compose("start")).stderr),
+    /they are not in the Compose files: tool; to start such a service, name it/,
+  );
   await compose("stop");
   t.regex(oneLine((await compose("stop wbe", 2)).stderr), /has no service wbe; its services are db.main, web/);
   t.regex((await run("-p shop start --verify 0s worker")).stderr, /not handled in the order of depends_on/);

@@ -3,13 +3,13 @@
  */
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are variables of Compose files
 
-import { oneLine } from "../../src/model/text/message-parts.js";
 import { chmodSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { ProjectVariablesService } from "../../src/api/generated/tswarm/v1/project_variables.js";
 import { systemClock } from "../../src/async/clock.js";
 import { openConnection } from "../../src/client/open-connection.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { containerOf } from "../../src/model/workload.js";
 import { listVariables } from "../../src/operations/project-variables.js";
 import { expectStatus } from "../cli/run.js";
@@ -102,7 +102,7 @@ test("a file that differs from the cluster is refused, and the shell wins", asyn
   await shop.up();
   await shop.change({ ...VALUES, PASSWORD: "value-two" });
   const refusal = await shop.up("", 1);
-  t.regex(refusal, /^tsctl: nothing was changed: \S*\.env differs from the stored value of PASSWORD in project shop\n/);
+  t.regex(refusal, /^tsctl: \S*\.env differs from the stored value of PASSWORD in project shop\n/);
   t.regex(refusal, /remove that line.*env import -p shop --replace \S*\.env\n.*env set -p shop PASSWORD\n/s);
   t.notRegex(refusal, /value-/);
   // The worker would still read .env.
@@ -126,7 +126,7 @@ test("a staging copy has its own variables, and does not take those of productio
   await shop.change({ TAG: "2", PASSWORD: "staging", TOKEN: "staging" }, { project: "staging" });
   t.regex(
     await shop.up("-p staging", 1),
-    /values of TAG, PASSWORD, TOKEN in project staging.*another copy.*-p staging/s,
+    /values of TAG, PASSWORD, TOKEN in project staging.*another project name.*-p staging/s,
   );
   shop.remove(".env");
   await shop.up("-p staging");
@@ -166,7 +166,7 @@ test("a pipeline gets the variables of images, and no others", async (t) => {
   t.is(shop.container("shop_web").image, "web:2");
   t.deepEqual((await shop.readings()).slice(1), ["variable TAG of project shop read"]);
   t.deepEqual(await shop.namesWith("isPending"), ["TAG"]);
-  t.regex(await pipeline("", 1), /cannot read the variables of shop\n.*add --images-only/);
+  t.regex(await pipeline("", 1), /cannot read the variables of shop\n.*add --images-only/s);
 
   shop.write({ "compose.yaml": SHOP.replace("TAG:-", "NEW:-") });
   t.regex(await pipeline("--images-only", 1), /this certificate cannot read the stored value of NEW\n/);
@@ -184,7 +184,9 @@ secrets: { token: { environment: TOKEN } }`,
     Dockerfile: "FROM scratch",
   });
   const record = join(shop.folder, "record");
-  shop.write({ docker: `#!/bin/sh\n[ "$2" = --help ] && exit\n{ echo "$@"; env; } >${record}\nexit 1\n` });
+  shop.write({
+    docker: `#!/bin/sh\n[ "$2" = --help ] || [ "$1" = version ] && exit\n{ echo "$@"; env; } >${record}\nexit 1\n`,
+  });
   chmodSync(join(shop.folder, "docker"), 0o755);
   await shop.change({ ...VALUES, LD_PRELOAD: "value-library" });
   t.regex(await shop.run(`build ${shop.file}`, 1, { PATH: `${shop.folder}:/usr/bin:/bin` }), /build of web failed/);

@@ -30,13 +30,13 @@ const OPENING_WORDS = new Set(
   events every exclude exempt fetch find finish first fix for free from give go here however if in
   indent inside inspect install instead it its join keep label later leave let list log look make
   meanwhile more most mount move name neither networks new no nobody node nodes none not nothing now
-  old omit on once one only open or other others otherwise outside pass please promote publish pull
-  push put putting quote raise read recreate redirect reinstall remove rename repair repeat replace
-  replication restart restore resume return review revoke roll rotate run save say scale see send
-  separate service services set shorten since so some specify start stop store such switch take task
-  tasks templates test that the their then there these they this those to try two type unless unlike
-  until update upgrade use values visitors wait what when where whether which while with without write
-  you your`.split(/\s+/),
+  old omit on once one only open or other others otherwise outside pass please promote publish
+  publishing pull push put putting quote raise read recreate redirect reinstall remove rename repair
+  repeat replace replication restart restore resume return review revoke roll rotate run save say
+  scale see send separate service services set shorten since so some specify start stop store such
+  switch take task tasks templates test that the their then there these they this those to try two
+  type unless unlike until update upgrade use values visitors wait what when where whether which while
+  with without write you your`.split(/\s+/),
 );
 
 /** A refusal may begin with this, but its first line has to say what is wrong. */

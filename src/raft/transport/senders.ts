@@ -56,7 +56,7 @@ export class Senders {
     const isEarly = this.#clock.now() - this.#startedMs < STARTUP_GRACE_MS && !isAway(id);
     if (!first && isEarly && address !== "" && known !== undefined && known !== address) {
       throw unavailable(
-        `member ${id} was at ${known} and now connects from ${address}; the new address is refused for now, in case this machine is a clone and the original reconnects; try again in a few seconds`,
+        `member ${id} was at ${known} and now connects from ${address}; the new address is not accepted yet, in case this machine is a clone and the original reconnects; try again in a few seconds`,
       );
     }
     this.#present.set(id, sender);

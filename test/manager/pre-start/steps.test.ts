@@ -345,7 +345,7 @@ test("steps that cannot run are refused, and so are all steps while a manager wo
   });
   const job = app("v1", [], { mode: { $case: "globalJob", value: {} } });
   const cases: readonly (readonly [ServiceSpec, RegExp])[] = [
-    [labelled("[{"), /label tswarm.pre-start: it is not valid JSON/],
+    [labelled("[{"), /label tswarm.pre-start: the value is not valid JSON/],
     [labelled("migrate", job), /jobs cannot have pre-start steps/],
     [labelled('[{"image":"tool"}]', processService("app", 1)), /step 1: image and privileged are for containers/],
     [labelled('[{"command":"a","working_dir":"here"}]', processService("app", 1)), /step 1: .*not an absolute path/],

@@ -120,7 +120,7 @@ test.serial("a deployment ends a hold with any newer files, and does not call it
   });
   const { deploy, held } = await start(t, routed("old.example.com"));
   const output = await deploy(routed("new.example.com"));
-  t.regex(output, /shop_web was held/);
+  t.regex(output, /ends the hold on service shop_web/);
   t.notRegex(output, /closed|503/);
   t.is(held(), "blog_web");
 });

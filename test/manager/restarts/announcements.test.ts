@@ -56,7 +56,9 @@ test("tsctl's announcement outlasts new sessions, and expires if nobody withdraw
 
 test("a node cannot store arbitrary text as its announcement", async (t) => {
   const { cluster } = await oneNode(t);
-  await t.throwsAsync(cluster.call(RestartsService.announce, { instance: "x".repeat(65) }), { message: /instance/ });
+  await t.throwsAsync(cluster.call(RestartsService.announce, { instance: "x".repeat(65) }), {
+    message: /no valid ID of a tswarmd process/,
+  });
 });
 
 const withSeconds = (seconds: number, spec = ClusterSpec.fromPartial({ annotations: {} })): ClusterSpec => ({

@@ -63,7 +63,7 @@ test("a task waits until a node has its device, and then goes there", async (t) 
   writeFileSync(file, "services: { zigbee: { image: a, devices: [/dev/ttyUSB0] } }");
   const refused = await tsctl(`up -p home -f ${file} --resolve-image never`);
   t.is(refused.status, 1);
-  t.regex(refused.stderr, /service zigbee: no node has the device \/dev\/ttyUSB0/);
+  t.regex(refused.stderr, /service zigbee cannot run, because no node has the device \/dev\/ttyUSB0/);
 
   const created = await tsctl(
     "service create -d --no-resolve-image --replicas 2 --device /dev/ttyUSB0 --name z --image a",

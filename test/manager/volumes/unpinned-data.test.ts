@@ -34,7 +34,7 @@ for (const [history, donor, reaped] of [
 }
 
 for (const [what, wish, phase] of [
-  ["jobs are not stopped for a backup", { volumes: ["data", ""] }, Phase.FAILED],
+  ["is not stopped for a backup", { volumes: ["data", ""] }, Phase.FAILED],
   ["is copied live", { volumes: ["data", ""], labels: labelled({ live: "true" }) }, Phase.DONE],
 ] as const) {
   test(`on an older node, a task with an anonymous volume ${what}`, async (t) => {
@@ -47,7 +47,7 @@ for (const [what, wish, phase] of [
     const run = await world.start();
     t.is(run().phase, phase);
     t.is(
-      /task db\.1 .* anonymous volumes; the older tswarm on node b cannot keep them/.test(run().error),
+      /task db\.1\b.* anonymous volumes; the older tswarm on node b cannot keep them/.test(run().error),
       phase === Phase.FAILED,
     );
     t.deepEqual(world.volumes.running("db"), before);

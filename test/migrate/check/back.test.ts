@@ -67,7 +67,12 @@ const RETURNS: readonly (readonly [string, Survey, RegExp, RegExp])[] = [
     /^warning service db: .*will not accept connections on the ports/,
   ],
   ["a restricted port of the worker's task", using({ ...RESTRICTED, on: ["c"] }), PORT, PORT],
-  ["a restricted port of another task", using({ ...RESTRICTED, on: ["a"] }), PORT, /^warning service db: .*not open/],
+  [
+    "a restricted port of another task",
+    using({ ...RESTRICTED, on: ["a"] }),
+    PORT,
+    /^warning service db: .*will not accept connections/,
+  ],
   ["a schedule", using({ spec: JOB, labels: { "tswarm.schedule": "@daily" } }), /^refusal .*tswarm.schedule/, NOTHING],
   ["the labels of swarm-cronjob", using(CRONJOB), /^refusal service db: .*swarm-cronjob/, NOTHING],
   ["backups of the worker's volume", having(backedUpOn("c")), TARGET, /^refusal volume data: its backups/],

@@ -69,7 +69,12 @@ const STATES: readonly (readonly [string, Survey, string, RegExp, Side?])[] = [
     /^$/,
   ],
   ["a global service with a volume", survey([{ mounts, on: ["a", "b"], spec: GLOBAL }]), "c", /^$/],
-  ["a database without replicas or history", survey([{ mounts }]), "c", /^warning service db: .*not clear which host/],
+  [
+    "a database without replicas or history",
+    survey([{ mounts }]),
+    "c",
+    /^warning service db: .*cannot tell which host/,
+  ],
   ["a job that runs on a volume", survey([{ mounts, on: ["a"], spec: JOB }]), "c", /^refusal service db: this job/],
   ["a job that has ended", survey([{ mounts, before: ["a"], spec: JOB }]), "c", /^warning service db: /],
   ["a volume moves, and a manager returns", survey([], TSWARM_HOSTS, MOVING), "b", /^refusal volume data: /, "docker"],

@@ -50,7 +50,12 @@ const CASES: readonly (readonly [string, readonly Written[], Position, string | 
     START,
     /snapshot file that the Raft log needs is missing \(Raft index 9\)/,
   ],
-  ["a snapshot of another history is needed", [entry(1), mark(1, 2)], START, /snapshot of entry 1, .* is missing/],
+  [
+    "a snapshot of another history is needed",
+    [entry(1), mark(1, 2)],
+    START,
+    /snapshot file .* is missing \(Raft index 1\)/,
+  ],
   ["a gap is damage", [entry(1), entry(4)], START, /entries 2 to 3, or the snapshot with them, are missing/],
   [
     "a lost committed entry is damage",

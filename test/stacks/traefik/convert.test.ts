@@ -272,7 +272,10 @@ const CASES: Readonly<Record<string, Case>> = {
     web: using("redirectregex.regex=^(.*)/$$", "redirectregex.replacement=$$1"),
     ...closed(/its redirect/, "a"),
   },
-  "closed: a prefix below the route's": { web: using("stripprefix.prefixes=/x"), ...closed(/strips/, "a") },
+  "closed: a prefix below the route's": {
+    web: using("stripprefix.prefixes=/x"),
+    ...closed(/removes a prefix other than/, "a"),
+  },
   "closed: two lists of addresses": {
     web: [A, "r.a.middlewares=x,y", "m.x.ipwhitelist.sourcerange=10.0.0.0/8", "m.y.ipallowlist.sourcerange=10.0.0.1"],
     gives: `${MAIN} allow=10.0.0.0/8 policy=unconverted-a`,
