@@ -1,8 +1,10 @@
 /** Upgrades a cluster of the latest release under load, with a project of `tsctl up` that must stay as it is. */
+
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import type { Cluster } from "../../scripts/fabric/cluster.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { start } from "../cli/run.js";
 import { upgradeUnderLoad } from "./upgrade-under-load.js";
 import { running, tasks } from "./with-cluster.js";
@@ -33,7 +35,7 @@ async function cancelDeployment(t: ExecutionContext, cluster: Cluster): Promise<
   client.signal("SIGTERM");
   const { status, stderr } = await client.outcome;
   t.is(status, 143, stderr);
-  t.regex(stderr, /the stack was rolled back\n$/);
+  t.regex(oneLine(stderr), /the stack was rolled back\n$/);
   t.notRegex(cluster.control(["service", "ls"]), /stuck_app/);
 }
 
