@@ -1,11 +1,12 @@
 /** Tests a pipeline's certificate with tsctl, through a manager that does not lead. */
-import { oneLine } from "../../src/model/text/message-parts.js";
+
 import { execFile } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { inNamespaceCommand } from "../../scripts/fabric/host-fabric.js";
 import { until } from "../../scripts/fabric/poll.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { type DaemonHost, DaemonHosts } from "./daemon-host.js";
 
 const CONTROL = new URL("../../src/cli/main.js", import.meta.url).pathname;
@@ -95,7 +96,7 @@ test("a limited certificate changes the images of its stack, and sees and change
   t.regex(await update("--image db:2 bank_db", "dba.pem"), /exit 0$/);
 
   t.regex(
-    await deploy(pipeline, shop("4", "user: root")),
+    oneLine(await deploy(pipeline, shop("4", "user: root"))),
     /nothing was changed: service shop_web would also change in user; this certificate may only/,
   );
   t.regex(
