@@ -1,9 +1,10 @@
 /** Damages the backups of a PostgreSQL database in their store, and shrinks its dump. No command may report a bad backup as good. Needs root. */
-import { oneLine } from "../../src/model/text/message-parts.js";
+
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { Postgres } from "../../scripts/database/postgres.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { withCluster } from "../cluster/with-cluster.js";
 
 const ROWS = 20_000;

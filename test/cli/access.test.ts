@@ -1,10 +1,11 @@
 /** Tests how tsctl finds the task that an argument names, and what it shows about running tasks. */
-import { withOneLine } from "../one-line.js";
+
 import { TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { TaskUsageRow } from "../../src/api/generated/tswarm/v1/access.js";
 import { FlagReader } from "../../src/cli/flag-reader.js";
 import { readStdioMode } from "../../src/cli/task/exec.js";
 import { usageColumns, usageView } from "../../src/cli/task/usage-view.js";
+import { withOneLine } from "../one-line.js";
 import { HOST1, HOST2, id, processService, taskOf } from "./fixtures.js";
 import { output } from "./output.js";
 import { tsctl } from "./run.js";

@@ -1,8 +1,9 @@
 /** Tests what `tsctl backup WORD` says to a word that was not meant as a file. */
-import { oneLine } from "../../src/model/text/message-parts.js";
+
 import { BACKUP_ENTRY } from "../../src/cli/backup/commands.js";
 import { bareWordWarnings } from "../../src/cli/backup/file-argument.js";
 import { buildCommandTree, loadCommands } from "../../src/cli/command-tree.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { overview, status } from "../diagnosis/sample-backups.js";
 import { tsctl } from "./run.js";
 import { test } from "./shop.js";

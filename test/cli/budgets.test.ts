@@ -1,7 +1,8 @@
 /** Tests what users of a real manager see while a command waits for the budget of members. */
-import { oneLine } from "../../src/model/text/message-parts.js";
+
 import test, { type ExecutionContext } from "ava";
 import { TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { processService, TestCluster } from "../manager/test-cluster.js";
 import { execute, start } from "./run.js";
 

@@ -1,11 +1,12 @@
 /** Tests tsctl against the real manager, with agents that report every task as running. */
-import { oneLine } from "../../src/model/text/message-parts.js";
+
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { until } from "../../scripts/fabric/poll.js";
 import { NodeRole, TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { Manager } from "../../src/manager/manager.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { admit, agentIdentity, LONG_LIVED } from "../manager/admitted-nodes.js";
 import { FakeAgent } from "../manager/fake-agent.js";
 import { temporaryDirectory } from "../temporary-directory.js";

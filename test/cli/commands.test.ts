@@ -1,4 +1,3 @@
-import { oneLine } from "../../src/model/text/message-parts.js";
 import { Node } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
 import {
@@ -10,6 +9,7 @@ import {
 import { timestampOf } from "../../src/api/time.js";
 import { processOf } from "../../src/cli/service/spec/runtime.js";
 import { startedUpdate } from "../../src/model/status/update-report.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { HOST1, HOST2, id, processService, SHOP, taskOf } from "./fixtures.js";
 import { output } from "./output.js";
 import { tsctl } from "./run.js";

@@ -1,8 +1,9 @@
 /** Tests the command that tells docker where tswarm listens. */
-import { oneLine } from "../../src/model/text/message-parts.js";
+
 import { chmodSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { temporaryDirectory } from "../temporary-directory.js";
 import { execute } from "./run.js";
 
@@ -14,7 +15,10 @@ test("docker-context prints a line for the shell, or has docker make a context",
     return { status, text: stdout + stderr };
   };
   const socket = join(folder, "docker.sock");
-  t.regex(oneLine((await tsctl("docker-context")).text), /^tsctl: cannot connect to .*docker\.sock; .*--no-docker-api$/m);
+  t.regex(
+    oneLine((await tsctl("docker-context")).text),
+    /^tsctl: cannot connect to .*docker\.sock; .*--no-docker-api$/m,
+  );
   writeFileSync(socket, "");
   t.deepEqual(await tsctl("docker-context"), { status: 0, text: `export DOCKER_HOST=unix://${socket}\n` });
   t.regex((await tsctl("docker-context", "shop")).text, /docker command not found/);

@@ -1,10 +1,11 @@
 /** Tests `tsctl env` against a real manager: what it stores, and who learns a value. */
-import { oneLine } from "../../src/model/text/message-parts.js";
+
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { NodeRole } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { stateDigest } from "../../src/manager/features/storage/backups/state-digest.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { listVariables, noteDeployedVariables, readStoredVariables } from "../../src/operations/project-variables.js";
 import { admit } from "../manager/admitted-nodes.js";
 import { app, startShop } from "../manager/deployments/shop.js";

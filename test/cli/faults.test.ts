@@ -1,5 +1,5 @@
 /** Tests wrong usage and failures: each gives a one-line error and the right exit status, and sends nothing. */
-import { oneLine } from "../../src/model/text/message-parts.js";
+
 import { execFileSync, spawnSync } from "node:child_process";
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type Server, type Socket } from "node:net";
@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { status } from "@grpc/grpc-js";
 import anyTest, { type TestFn } from "ava";
 import { TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { HOST1, processService, SHOP, taskOf } from "./fixtures.js";
 import { Peer, Refusal } from "./peer.js";
 import { interrupted, start, tsctl } from "./run.js";

@@ -1,5 +1,5 @@
 /** Tests `events --since`, `service history` and `rollback --to` against the real manager. */
-import { oneLine } from "../../src/model/text/message-parts.js";
+
 import test, { type ExecutionContext } from "ava";
 import { Node } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeRole } from "../../src/api/generated/docker/swarmkit/v1/types.js";
@@ -8,6 +8,7 @@ import { timestampOf } from "../../src/api/time.js";
 import { eventText } from "../../src/cli/events/event-text.js";
 import { historyTable } from "../../src/cli/service/history.js";
 import { localUser } from "../../src/client/local-user.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { heldNode, withHold } from "../../src/model/volumes/migration-hold.js";
 import { containerOf } from "../../src/model/workload.js";
 import { clusterEventOf } from "../../src/operations/history/describe.js";

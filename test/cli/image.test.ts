@@ -1,10 +1,11 @@
 /** Tests container services against a real registry on this host. */
-import { oneLine } from "../../src/model/text/message-parts.js";
+
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { ExecutionContext } from "ava";
 import type { ContainerSpec, ServiceSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { PASSWORD, RegistryBed, USER } from "../operations/image/registry-bed.js";
 import { taskOf } from "./fixtures.js";
 import { start } from "./run.js";

@@ -1,5 +1,5 @@
 /** `tsctl ingress` against real managers. The test plays the agents' ends of the links; test/https has real proxies. */
-import { withOneLine } from "../one-line.js";
+
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
@@ -27,6 +27,7 @@ import { FakeAgent } from "../manager/fake-agent.js";
 import { THIS_RELEASE } from "../manager/ingress/proxy-world.js";
 import { ManagerGroup, type ManagerHost, WITHOUT_HEARTBEATS } from "../manager/manager-group.js";
 import { nodeId, processService } from "../manager/test-cluster.js";
+import { withOneLine } from "../one-line.js";
 import { temporaryDirectory } from "../temporary-directory.js";
 import { Peer } from "./peer.js";
 import { execute, tsctl as tsctlOfPeer } from "./run.js";

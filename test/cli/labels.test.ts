@@ -1,5 +1,5 @@
 /** Tests what users of a real manager are told about labels that are unknown or misplaced. */
-import { withOneLine } from "../one-line.js";
+
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -10,6 +10,7 @@ import { startApi } from "../engine-api/swarm/api-user.js";
 import { storeUnchecked } from "../manager/allow-lists/bed.js";
 import { app, startShop } from "../manager/deployments/shop.js";
 import { nodeId, TestCluster } from "../manager/test-cluster.js";
+import { withOneLine } from "../one-line.js";
 import { execute, type Outcome } from "./run.js";
 
 /** With a digest, neither a registry nor a node is asked about the image. */
@@ -52,7 +53,10 @@ test("a misspelled label is warned of once, and is a problem until it is correct
 test("a label that fails to restrict access is refused in one line", async (t) => {
   const tsctl = userOf(await TestCluster.start(t, 1));
   const stderr = "tsctl: label tswarm.publish_on is unknown; did you mean tswarm.publish-on?\n";
-  t.like(withOneLine(await tsctl("service create -d --name db -l tswarm.publish_on=lo:80 -- true")), { status: 1, stderr });
+  t.like(withOneLine(await tsctl("service create -d --name db -l tswarm.publish_on=lo:80 -- true")), {
+    status: 1,
+    stderr,
+  });
   await tsctl("service create -d --name db --replicas 0 -- true");
   t.like(withOneLine(await tsctl("service plan --label-add tswarm.publish_on=lo:80 db")), { status: 1, stderr });
   for (const line of [
@@ -74,7 +78,10 @@ test("labels of networks, nodes and secrets are warned of", async (t) => {
   ]) {
     const { status, stderr } = await tsctl(line);
     t.is(status, 0, line);
-    t.regex(oneLine(stderr), new RegExp(`^tsctl: warning: label tswarm.rebalance has no effect on a ${line.split(" ")[0]}; `));
+    t.regex(
+      oneLine(stderr),
+      new RegExp(`^tsctl: warning: label tswarm.rebalance has no effect on a ${line.split(" ")[0]}; `),
+    );
   }
   t.is((await causes(tsctl)).length, 2);
   t.regex((await tsctl(`why ${nodeId(1)}`)).stdout, /one of its labels is ignored/i);
@@ -107,7 +114,11 @@ test("--strict fails on any warning, before the first change", async (t) => {
   t.like(withOneLine(await execute(["stack", "config", "-c", wrong])), { status: 0, stderr: warning });
   const offline = await execute(["stack", "config", "--strict", "-c", wrong]);
   t.like(withOneLine(offline), { status: 1, stdout: "", stderr: failure("nothing was printed") });
-  t.like(withOneLine(await deploy(`--strict -c ${wrong}`)), { status: 1, stdout: "", stderr: failure("nothing was changed") });
+  t.like(withOneLine(await deploy(`--strict -c ${wrong}`)), {
+    status: 1,
+    stdout: "",
+    stderr: failure("nothing was changed"),
+  });
   t.is((await deploy(`--strict -c ${compose("container_name: db")}`)).status, 1);
   t.is((await tsctl("service ls -q")).stdout, "");
 
@@ -117,7 +128,11 @@ test("--strict fails on any warning, before the first change", async (t) => {
   t.like(await deploy(`--strict -c ${compose("ports: ['127.0.0.1:5432:5432']")}`), { status: 0, stderr: "" });
   t.deepEqual(await causes(tsctl), []);
   const opening = await deploy(`--strict -c ${compose("ports: ['5432:5432']")}`);
-  t.regex(oneLine(opening.stderr), /opens on all addresses\ntsctl: nothing was changed: /, "a warning that needs the cluster");
+  t.regex(
+    oneLine(opening.stderr),
+    /opens on all addresses\ntsctl: nothing was changed: /,
+    "a warning that needs the cluster",
+  );
 });
 
 test("a Compose file is warned of for the labels of its volumes, networks and configs", async (t) => {

@@ -1,5 +1,5 @@
 /** Tests that a context with a certificate outlasts the address that it was created with, against real managers. */
-import { oneLine } from "../../src/model/text/message-parts.js";
+
 import { once } from "node:events";
 import { lstatSync, readFileSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
@@ -7,6 +7,7 @@ import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import type { Context } from "../../src/cli/context/contexts.js";
 import { learnedOf } from "../../src/cli/context/learned.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { ManualClock } from "../manager/manual-clock.js";
 import { TestCluster } from "../manager/test-cluster.js";
 import { temporaryDirectory } from "../temporary-directory.js";

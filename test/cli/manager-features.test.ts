@@ -1,5 +1,5 @@
 /** Tests that tsctl refuses what an older leader would ignore. The manager here is today's, and only reports less. */
-import { oneLine } from "../../src/model/text/message-parts.js";
+
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
@@ -12,6 +12,7 @@ import { FEATURES as MANAGER_FEATURES } from "../../src/manager/features.js";
 import { usesOf } from "../../src/manager/mixed-versions/feature-use.js";
 import { FEATURES, FEATURES_LABEL, type Feature, LOAD_BALANCER_LABEL } from "../../src/model/labels/node-labels.js";
 import { writeReport } from "../../src/model/status/task-report.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { app, startShop } from "../manager/deployments/shop.js";
 import { nodeId, type TestCluster } from "../manager/test-cluster.js";
 
@@ -155,7 +156,10 @@ test("a preference for the same node gets a warning where an earlier release ign
   await report(cluster, featuresOf("0.5.0", "1.0.0"));
   const { status, stderr } = await create("old");
   t.is(status, 0);
-  t.regex(oneLine(stderr), /prefer is unknown to tswarm on host1, so it has no effect on any node; run "tsctl upgrade"/);
+  t.regex(
+    oneLine(stderr),
+    /prefer is unknown to tswarm on host1, so it has no effect on any node; run "tsctl upgrade"/,
+  );
   t.notRegex((await run("service update --detach --label-add a=b old")).stderr, /prefer/);
 });
 
@@ -180,7 +184,11 @@ test("no command writes anything that a leader of 0.4.0 would ignore", async (t)
     `service create --detach --name db --no-resolve-image --image db ${labels("--container-label")}`,
     `service update --detach shop_db ${labels("--container-label-add")}`,
   ]) {
-    t.regex(oneLine((await run(line, 1)).stderr), /needs this release of tswarm on all managers; upgrade host1 first\n$/, line);
+    t.regex(
+      oneLine((await run(line, 1)).stderr),
+      /needs this release of tswarm on all managers; upgrade host1 first\n$/,
+      line,
+    );
     t.deepEqual(stored(), before, line);
   }
   for (const line of ["service scale --detach shop_kept=2", "service rollback --detach shop_db"]) await run(line);

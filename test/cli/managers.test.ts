@@ -1,9 +1,10 @@
 /** Tests the commands about managers against a fake manager. */
-import { oneLine } from "../../src/model/text/message-parts.js";
+
 import { status } from "@grpc/grpc-js";
 import anyTest, { type TestFn } from "ava";
 import { NodeRole } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { ManagerState, RaftRole, ReplicationState } from "../../src/api/generated/tswarm/v1/manager.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { formatUnlockKey } from "../../src/security/at-rest/unlock-key.js";
 import { CLUSTER, HOST1, HOST2 } from "./fixtures.js";
 import { output } from "./output.js";

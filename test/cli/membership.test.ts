@@ -1,5 +1,5 @@
 /** Tests `init`, `join` and `leave`, and the errors without a manager, against a fake daemon with the real protocol. */
-import { oneLine } from "../../src/model/text/message-parts.js";
+
 import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -7,6 +7,7 @@ import { status } from "@grpc/grpc-js";
 import anyTest, { type TestFn } from "ava";
 import { NodeRole } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { LocalNodeState, NodeInfoResponse } from "../../src/api/generated/tswarm/v1/node.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { joinToken } from "../../src/security/pki/join-token.js";
 import { makeRootCa } from "../../src/security/pki/root-ca.js";
 import { id } from "./fixtures.js";

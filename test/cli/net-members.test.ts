@@ -1,5 +1,5 @@
 /** Tests `tsctl net members` against a fake manager and daemon, whose nodes answer as agents do. */
-import { withOneLine } from "../one-line.js";
+
 import { status as Status } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
 import type { GroupMember } from "../../src/agent/gossip/group.js";
@@ -9,6 +9,7 @@ import { NodeRole, NodeStatus_State as NodeState } from "../../src/api/generated
 import { PathKind } from "../../src/api/generated/tswarm/v1/link.js";
 import type { MembersRequest } from "../../src/api/generated/tswarm/v1/members.js";
 import { LocalNodeState } from "../../src/api/generated/tswarm/v1/node.js";
+import { withOneLine } from "../one-line.js";
 import { CLUSTER, id } from "./fixtures.js";
 import { NodePeer } from "./node-peer.js";
 import { Peer, Refusal } from "./peer.js";

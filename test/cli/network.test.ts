@@ -1,7 +1,7 @@
-import { oneLine } from "../../src/model/text/message-parts.js";
 import { Node } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { IPAMConfig_AddressFamily as Family } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { ItemState, NodeObservation } from "../../src/api/generated/tswarm/v1/link.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { HOST1, id, SHOP } from "./fixtures.js";
 import { output } from "./output.js";
 import { tsctl } from "./run.js";
@@ -89,7 +89,10 @@ test("net inspect asks for the network or the service, and its status tells of d
   );
   t.like(peer.requests("observe")[1], { networkId: "", serviceId: id("sweb") });
   t.is((await tsctl(peer, "net", "inspect", "web", "--exit-code")).status, 3);
-  t.regex(oneLine((await tsctl(peer, "net", "inspect", "wbe")).stderr), /no such network or service: wbe; did you mean web\?/);
+  t.regex(
+    oneLine((await tsctl(peer, "net", "inspect", "wbe")).stderr),
+    /no such network or service: wbe; did you mean web\?/,
+  );
   t.regex(oneLine((await tsctl(peer, "net", "inspect", "web.1")).stderr), /: web\.1; .* use its name: web\n/);
   t.regex((await tsctl(peer, "net", "inspect", "other")).stderr, /no such network or service: other\n/);
   peer.observations.push(NodeObservation.fromPartial({ nodeId: "other", error: "the node is down" }));

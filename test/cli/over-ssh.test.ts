@@ -1,9 +1,10 @@
 /** Tests the choice of a manager, with a stand-in for ssh that runs its command here. test/packaging/laptop.test.ts uses a real sshd. */
-import { withOneLine } from "../one-line.js";
+
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { logIn } from "../../src/client/ssh/login.js";
+import { withOneLine } from "../one-line.js";
 import { temporaryDirectory } from "../temporary-directory.js";
 import { Peer } from "./peer.js";
 import { execute, start } from "./run.js";

@@ -1,8 +1,9 @@
 /** Tests which ports and tasks `port-forward` and `exec` choose. */
-import { withOneLine } from "../one-line.js";
+
 import { NodeStatus_State as NodeState, TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { parsePortPairs } from "../../src/cli/task/local-ports.js";
 import { bestTask } from "../../src/cli/task/running.js";
+import { withOneLine } from "../one-line.js";
 import { HOST1, HOST2, processService, taskOf } from "./fixtures.js";
 import { tsctl } from "./run.js";
 import { test } from "./shop.js";

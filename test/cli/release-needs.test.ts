@@ -1,11 +1,12 @@
 /** Tests that clean-ups spare what releases need, and what a rollback does after a removal by name. */
-import { oneLine } from "../../src/model/text/message-parts.js";
+
 import test, { type ExecutionContext } from "ava";
 import { TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { ReleasesService } from "../../src/api/generated/tswarm/v1/releases.js";
 import { PINS } from "../../src/manager/features/storage/volumes/records.js";
 import { isOnNode } from "../../src/manager/task-rules/task-life.js";
 import { EXISTING_VOLUMES_LABEL } from "../../src/model/labels/task-label.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { volumeUses } from "../../src/model/volumes/volume-use.js";
 import { startApi } from "../engine-api/swarm/api-user.js";
 import { pair, startReleasedShop } from "./released-shop.js";

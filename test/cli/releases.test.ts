@@ -1,5 +1,5 @@
 /** Tests `stack history` and `stack rollback` against a real manager. */
-import { oneLine } from "../../src/model/text/message-parts.js";
+
 import { execFileSync } from "node:child_process";
 import test from "ava";
 import { ControlService } from "../../src/api/generated/docker/swarmkit/v1/control.js";
@@ -10,6 +10,7 @@ import { RELEASES } from "../../src/manager/features/monitoring/history/release-
 import { keptSpecs } from "../../src/manager/features/monitoring/history/releases.js";
 import { REVISIONS } from "../../src/manager/features/monitoring/history/revision-records.js";
 import { imageKey } from "../../src/model/images/image-key.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { Peer } from "./peer.js";
 import { pair, startReleasedShop } from "./released-shop.js";
 import { execute, interrupted, start } from "./run.js";

@@ -1,9 +1,10 @@
 /** Tests what retiring and draining say before their first change, and while they wait. */
-import { oneLine } from "../../src/model/text/message-parts.js";
+
 import test, { type ExecutionContext } from "ava";
 import { NodeSpec_Availability as Availability } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { CONFIG_PLUGIN } from "../../src/model/network/lan-networks.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { stopDelay } from "../../src/operations/nodes/drain-plan.js";
 import { nodeId, TestCluster } from "../manager/test-cluster.js";
 import { taskOf } from "./fixtures.js";

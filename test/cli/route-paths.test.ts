@@ -1,9 +1,10 @@
 /** Tests exact, denied and redirected paths as a user sets and sees them, with a real manager. */
-import { oneLine } from "../../src/model/text/message-parts.js";
+
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { TestCluster } from "../manager/test-cluster.js";
 import { execute } from "./run.js";
 

@@ -1,5 +1,5 @@
 /** Tests the names that commands take in a project's folder, and `service restart`, against a real manager. */
-import { oneLine } from "../../src/model/text/message-parts.js";
+
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
@@ -12,6 +12,7 @@ import type { Invocation } from "../../src/cli/invocation.js";
 import { buildProgram } from "../../src/cli/program.js";
 import { withShortNames } from "../../src/cli/up/with-short-names.js";
 import { STACK_LABEL, VERSION_LABEL } from "../../src/model/labels/stack-labels.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { processService, TestCluster } from "../manager/test-cluster.js";
 import { temporaryDirectory } from "../temporary-directory.js";
 import { execute, start } from "./run.js";

@@ -1,6 +1,5 @@
 /** Tests how tsctl follows moves of volumes, with a leader whose answers are scripted. */
 
-import { withOneLine } from "../one-line.js";
 import { status } from "@grpc/grpc-js";
 import type { ExecutionContext } from "ava";
 import { NodeSpec_Availability as Availability } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
@@ -14,6 +13,7 @@ import {
 import type { Terminal } from "../../src/cli/terminal.js";
 import { MoveDisplay } from "../../src/cli/volume/move-display.js";
 import { oneLine } from "../../src/model/text/message-parts.js";
+import { withOneLine } from "../one-line.js";
 import { HOST1, HOST2, taskOf } from "./fixtures.js";
 import { Refusal } from "./peer.js";
 import { DB, MOVE, PIN, USE } from "./pinned-shop.js";
@@ -102,7 +102,10 @@ test("Ctrl-C ends the waiting, and says that the move goes on", async (t) => {
   });
   const { status, stderr } = await interrupted(running, "copying");
   t.is(status, 130);
-  t.regex(oneLine(stderr), /stopped waiting: the move of volume rows continues; .*"tsctl volume move rows --cancel"\n$/);
+  t.regex(
+    oneLine(stderr),
+    /stopped waiting: the move of volume rows continues; .*"tsctl volume move rows --cancel"\n$/,
+  );
   t.deepEqual(t.context.peer.requests("cancelMove"), []);
 });
 
@@ -188,7 +191,10 @@ test("--move-volumes moves nothing when a later move would be refused", async (t
     { volumes: ["x"], refusal: "volume x cannot move" },
   ];
   peer.overrides.set("planDrain", () => DrainPlan.fromPartial({ moves }));
-  t.like(withOneLine(await drain(t)), { status: 1, stderr: "tsctl: volume x cannot move; node host1 was not drained\n" });
+  t.like(withOneLine(await drain(t)), {
+    status: 1,
+    stderr: "tsctl: volume x cannot move; node host1 was not drained\n",
+  });
   t.deepEqual([...peer.requests("startMove"), ...peer.requests("updateNode")], []);
 });
 

@@ -1,6 +1,5 @@
 /** Tests what tsctl says about pinned volumes: in lists, before changes, and while it waits. */
 
-import { withOneLine } from "../one-line.js";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { status } from "@grpc/grpc-js";
@@ -21,6 +20,7 @@ import type { Terminal } from "../../src/cli/terminal.js";
 import { openConnection } from "../../src/client/open-connection.js";
 import { oneLine } from "../../src/model/text/message-parts.js";
 import { assess } from "../../src/operations/convergence/assess.js";
+import { withOneLine } from "../one-line.js";
 import { temporaryDirectory } from "../temporary-directory.js";
 import { HOST1, HOST2, id, taskOf } from "./fixtures.js";
 import { output } from "./output.js";
@@ -119,7 +119,10 @@ test("create says when its copy is not the pinned one, or exists with other opti
   t.context.peer.overrides.set("create", () => ({ volume: volumes("rows")[0] }));
   const { status, stderr } = await run(t, "volume create --node host2 -o o=password=x rows");
   t.is(status, 0);
-  t.regex(oneLine(stderr), /^.*already exists on node host2; its options were not changed: o\n.*is pinned to node host1/);
+  t.regex(
+    oneLine(stderr),
+    /^.*already exists on node host2; its options were not changed: o\n.*is pinned to node host1/,
+  );
 });
 
 test("the list offers the copy of a host that has joined again", async (t) => {

@@ -1,5 +1,5 @@
 /** Tests how tsctl asks for and follows restores, with a leader whose answers are scripted. */
-import { oneLine } from "../../src/model/text/message-parts.js";
+
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
@@ -12,6 +12,7 @@ import {
 } from "../../src/api/generated/tswarm/v1/restores.js";
 import { NodeVolume } from "../../src/api/generated/tswarm/v1/volumes.js";
 import { oldCopyLines } from "../../src/cli/volume/restore-wait.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { HOST1, HOST2 } from "./fixtures.js";
 import { PIN, setPins } from "./pinned-shop.js";
 import { interrupted, start, tsctl } from "./run.js";
@@ -107,7 +108,10 @@ test("Ctrl-C ends the waiting, and says that the restore goes on", async (t) => 
   });
   const { status, stderr } = await interrupted(running, "filling");
   t.is(status, 130);
-  t.regex(oneLine(stderr), /stopped waiting: the restore of volume rows continues; .*"tsctl backup restore rows --cancel"\n$/);
+  t.regex(
+    oneLine(stderr),
+    /stopped waiting: the restore of volume rows continues; .*"tsctl backup restore rows --cancel"\n$/,
+  );
 });
 
 for (const [answer, status, confirmed] of [

@@ -1,5 +1,5 @@
 /** Tests how hosts get and change the subnet of tswarm0, and what an init or a join that fails leaves behind. */
-import { oneLine } from "../../src/model/text/message-parts.js";
+
 import { once } from "node:events";
 import { readdirSync } from "node:fs";
 import test, { type ExecutionContext } from "ava";
@@ -9,6 +9,7 @@ import { joinTokens, nodeStates } from "../../scripts/fabric/control-client.js";
 import { NodeClient } from "../../scripts/fabric/node-client.js";
 import { BUILD } from "../../scripts/fabric/programs.js";
 import { EngineClient } from "../../src/agent/engine/engine-client.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { succeeds } from "../daemon/daemon-host.js";
 import { running, STEADY_LEADER, tasks, withCluster } from "./with-cluster.js";
 

@@ -1,6 +1,7 @@
 /** Tests services that can never run as specified: the waiting command fails and shows the reason. */
-import { oneLine } from "../../src/model/text/message-parts.js";
+
 import test from "ava";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { withCluster } from "./with-cluster.js";
 
 /** The long verification keeps a node that reports late from making a task look stable. A row may have another timeout. */

@@ -1,6 +1,7 @@
 /** Tests what setup does on public addresses when no encryption works, and what doctor says afterwards. */
-import { oneLine } from "../../src/model/text/message-parts.js";
+
 import { BUILD } from "../../src/host/installation.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { kernelTest } from "../kernel/kernel-test.js";
 import { joinHost, withPublicHosts } from "./public-hosts.js";
 

@@ -2,7 +2,7 @@
  * Renames, scales and rolls back Debian's PostgreSQL while a client commits. Overlaps and lost commits are found without
  * tswarm's help: see scripts/database. The tests build on each other.
  */
-import { oneLine } from "../../src/model/text/message-parts.js";
+
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
@@ -11,6 +11,7 @@ import { Postgres } from "../../scripts/database/postgres.js";
 import { Cluster } from "../../scripts/fabric/cluster.js";
 import { imageParts } from "../../scripts/fabric/image.js";
 import { localSockets } from "../../src/model/nodes/local-sockets.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { openChannel } from "../../src/rpc/client-call.js";
 import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.js";
 import { DockerCliUser } from "../engine-api/docker-cli-user.js";
@@ -118,9 +119,15 @@ function untilWaits(name: string): Promise<void> {
 test.serial(
   "the database keeps running without --prune, and while its successor lacks a node or its image",
   async (t) => {
-    t.regex(oneLine(await tsctl(t, deploy("postgres"), 1)), /second database server on volume shop_data .* add --prune/);
+    t.regex(
+      oneLine(await tsctl(t, deploy("postgres"), 1)),
+      /second database server on volume shop_data .* add --prune/,
+    );
     const elsewhere = { deploy: { placement: { constraints: ["node.role==manager"] } } };
-    t.regex(oneLine(await tsctl(t, `${deploy("postgres", elsewhere)} --prune`, 1)), /shop_db keeps running; .*shop_data/);
+    t.regex(
+      oneLine(await tsctl(t, `${deploy("postgres", elsewhere)} --prune`, 1)),
+      /shop_db keeps running; .*shop_data/,
+    );
     // Nothing listens on this port of the host.
     const absent = { image: "127.0.0.1:1/postgres:15" };
     t.regex(oneLine(await tsctl(t, `${deploy("postgres", absent)} --prune`, 1)), /shop_db keeps running; node host2: /);

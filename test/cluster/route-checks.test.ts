@@ -1,10 +1,11 @@
 /** Tests broken releases and hung replicas on two nodes with proxies. The tests mostly wait, so they run side by side. */
-import { oneLine } from "../../src/model/text/message-parts.js";
+
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import type { Outcome } from "../../scripts/fabric/tsctl.js";
 import { BUILD } from "../../src/host/installation.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { useHttpsBed } from "../https/use-bed.js";
 import { running } from "./with-cluster.js";
 

@@ -1,6 +1,5 @@
 /** Tests the programs with the platform faked as macOS and native code blocked. test/packaging/laptop.test.ts uses a cluster in this way. */
-import { withOneLine } from "../one-line.js";
-import { oneLine } from "../../src/model/text/message-parts.js";
+
 import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -8,6 +7,8 @@ import test, { type ExecutionContext } from "ava";
 import { BUILD, DAEMON } from "../../scripts/fabric/programs.js";
 import type { Outcome } from "../../scripts/fabric/tsctl.js";
 import { buildCommandTree, loadCommands } from "../../src/cli/command-tree.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
+import { withOneLine } from "../one-line.js";
 import { temporaryDirectory } from "../temporary-directory.js";
 import { AS_MACOS } from "./as-macos.js";
 
@@ -64,13 +65,10 @@ test("on macOS every command works, or says in a line what it needs", async (t) 
 
 test("the commands of a node say that they need Linux, or on which host to run them", (t) => {
   for (const { status, stderr } of runAll(t, OF_A_NODE)) {
-    t.deepEqual(
-      withOneLine([status, stderr]),
-      [
-        1,
-        "tsctl: this command works only on the Linux host of a node; log in to that host, and run the command there\n",
-      ],
-    );
+    t.deepEqual(withOneLine([status, stderr]), [
+      1,
+      "tsctl: this command works only on the Linux host of a node; log in to that host, and run the command there\n",
+    ]);
   }
   for (const { stderr } of runAll(t, OF_A_NODE, { TSWARM_HOST: "ssh://anna@a:23" })) {
     t.regex(stderr, /^tsctl: this command must be run on the host itself: log in with "ssh -p 23 anna@a"/);

@@ -1,10 +1,11 @@
 /** Tests `tsctl up` and `tsctl down` against a real manager. */
-import { oneLine } from "../../src/model/text/message-parts.js";
+
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { systemClock } from "../../src/async/clock.js";
 import { MEANING_LABEL } from "../../src/model/stacks/compose-meaning.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { containerOf } from "../../src/model/workload.js";
 import { nameOf } from "../../src/rollout/plan/live-stack.js";
 import { STACK_LABEL } from "../../src/rollout/stack.js";

@@ -1,11 +1,12 @@
 /** Every command and flag that the real `docker compose --help` lists is accepted, or answered with an alternative. */
-import { oneLine } from "../../src/model/text/message-parts.js";
+
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import test from "ava";
 import { BUILD } from "../../scripts/fabric/programs.js";
 import { translateDockerArguments } from "../../src/cli/docker-compatibility.js";
 import { buildProgram } from "../../src/cli/program.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { execute } from "../cli/run.js";
 
 const COMPOSE = join(BUILD, "compose/docker-compose");

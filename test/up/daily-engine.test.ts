@@ -1,9 +1,10 @@
 /** Compose's daily flags, and input that is rare but valid, with real containers. */
-import { oneLine } from "../../src/model/text/message-parts.js";
+
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { makeImage } from "../../scripts/fabric/image.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { execute } from "../cli/run.js";
 import { sharedCluster } from "../cluster/shared-cluster.js";
 

@@ -1,10 +1,11 @@
 /** A takeover keeps its way back while it watches the tasks. docker-tools/takeover has the real Compose. Needs root. */
-import { oneLine } from "../../src/model/text/message-parts.js";
+
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import type { Cluster } from "../../scripts/fabric/cluster.js";
 import { makeImage } from "../../scripts/fabric/image.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { type Running, start } from "../cli/run.js";
 import { sharedCluster } from "../cluster/shared-cluster.js";
 import { DockerCliUser } from "../engine-api/docker-cli-user.js";

@@ -226,7 +226,9 @@ test("a process of any user and its further commands get variables from a secret
   t.deepEqual(seen(await textOf(session.stdout)), wanted);
 
   bed.payloads.secrets.set("password", Buffer.from("a\0b"));
-  await t.throwsAsync(bed.started(["env"], spec), { message: /^web.1: variable PASSWORD cannot be set from .* a NUL byte/ });
+  await t.throwsAsync(bed.started(["env"], spec), {
+    message: /^web.1: variable PASSWORD cannot be set from .* a NUL byte/,
+  });
 });
 
 test("the value of a variable is never written to a disk", (t) => {

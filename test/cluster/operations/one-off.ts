@@ -1,9 +1,10 @@
 /** `tsctl run` on real hosts, for containers and processes. */
-import { withOneLine } from "../../one-line.js";
+
 import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { makeImage } from "../../../scripts/fabric/image.js";
+import { withOneLine } from "../../one-line.js";
 import { rounds } from "../../soak.js";
 import { cluster, eventually, HOSTS, part, tsctl } from "./shared-cluster.js";
 

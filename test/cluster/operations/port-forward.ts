@@ -1,5 +1,5 @@
 /** Tests `tsctl port-forward` with real daemons and engines. */
-import { oneLine } from "../../../src/model/text/message-parts.js";
+
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
@@ -7,6 +7,7 @@ import { resolve } from "node:path";
 import { buffer } from "node:stream/consumers";
 import type { ExecutionContext } from "ava";
 import { portOf } from "../../../netns/sockets.js";
+import { oneLine } from "../../../src/model/text/message-parts.js";
 import { seededContent } from "../../chance.js";
 import { rounds } from "../../soak.js";
 import { running } from "../with-cluster.js";

@@ -1,11 +1,12 @@
 /** `tsctl exec --image` on real hosts. */
-import { oneLine } from "../../../src/model/text/message-parts.js";
+
 import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import type { ExecutionContext } from "ava";
 import { makeImage } from "../../../scripts/fabric/image.js";
 import { REGISTRY_USER, Registry } from "../../../scripts/fabric/registry.js";
+import { oneLine } from "../../../src/model/text/message-parts.js";
 import { cluster, eventually, part, tsctl } from "./shared-cluster.js";
 
 const TSCTL = resolve(import.meta.dirname, "../../../src/cli/tsctl.cjs");
@@ -117,7 +118,10 @@ test("a private image is pulled with the user's credentials, and a missing one g
   writeFileSync(join(cluster.directory, "config.json"), JSON.stringify({ auths }));
   const missing = exec(`--with-registry-auth --image ${registry.image("tools:2")} box_web`);
   t.is(missing.status, 1);
-  t.regex(oneLine(missing.stderr), /^(tsctl: pulling .*\n)?tsctl: cannot start a toolbox in box_web\.1: .*tools:2.*\n$/);
+  t.regex(
+    oneLine(missing.stderr),
+    /^(tsctl: pulling .*\n)?tsctl: cannot start a toolbox in box_web\.1: .*tools:2.*\n$/,
+  );
   const pulled = exec(`--with-registry-auth --image ${registry.image("tools:1")} box_web cat /note`);
   t.like(pulled, { status: 0, stdout: "private" });
 });

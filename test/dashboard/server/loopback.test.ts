@@ -1,5 +1,5 @@
 /** Tests the server of `tsctl dashboard` over HTTP, in front of a real manager. */
-import { oneLine } from "../../../src/model/text/message-parts.js";
+
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
@@ -10,6 +10,7 @@ import { ControlService } from "../../../src/api/generated/docker/swarmkit/v1/co
 import { MAX_TABS_PER_NAME } from "../../../src/dashboard/server/dashboard.js";
 import type { View } from "../../../src/dashboard/views/view.js";
 import { BUILD } from "../../../src/host/installation.js";
+import { oneLine } from "../../../src/model/text/message-parts.js";
 import { UnreachableError } from "../../../src/operations/connection.js";
 import { ClientError } from "../../../src/operations/failure.js";
 import { serviceName } from "../../../src/operations/objects.js";

@@ -1,5 +1,5 @@
 /** Tests `tswarmd --dashboard-addr` with its real thread, and the tokens of `tsctl dashboard token`. */
-import { oneLine } from "../../../src/model/text/message-parts.js";
+
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
@@ -11,6 +11,7 @@ import { serveDashboard } from "../../../src/daemon/dashboard/serve.js";
 import type { DashboardFlags } from "../../../src/daemon/options.js";
 import type { ActionPlan } from "../../../src/dashboard/protocol.js";
 import { dashboardTokens, hashOfSecret, withToken } from "../../../src/model/labels/dashboard-tokens.js";
+import { oneLine } from "../../../src/model/text/message-parts.js";
 import { listRevisions } from "../../../src/operations/history/revisions.js";
 import { selfSignedCertificate } from "../../../src/security/pki/self-signed.js";
 import { ownLoopbackAddress } from "../../loopback-address.js";

@@ -311,7 +311,11 @@ test("a wrong push is refused, and can be repeated", async (t) => {
   const content = image.blobs.get(image.top)!;
   await bed.refused(user.upload(image.top, content), status.FAILED_PRECONDITION, /has expired or was not started/);
   const large = testImage("large:1", ["{}", Buffer.alloc(20 << 20)]);
-  await bed.refused(user.upload(large.top, large.blobs.get(large.top)!), status.FAILED_PRECONDITION, /has expired or was not started/);
+  await bed.refused(
+    user.upload(large.top, large.blobs.get(large.top)!),
+    status.FAILED_PRECONDITION,
+    /has expired or was not started/,
+  );
   await user.call(prepare, image);
   await bed.refused(
     user.upload(image.top, Buffer.from("layer v2")),

@@ -1,8 +1,9 @@
 /** Tests what SIGTERM, which a cancelled pipeline sends, does to a deployment. */
-import { oneLine } from "../../../src/model/text/message-parts.js";
+
 import test from "ava";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { deploymentsOf } from "../../../src/manager/features/stacks/deployments/records.js";
+import { oneLine } from "../../../src/model/text/message-parts.js";
 import { AFTER_MIGRATION, app, startShop, startShopFor } from "./shop.js";
 
 type Shop = Awaited<ReturnType<typeof startShop>>;

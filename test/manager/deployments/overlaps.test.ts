@@ -1,11 +1,11 @@
 /** Tests deployments that overlap with each other, and with commands for single services. */
 
-import { oneLine } from "../../../src/model/text/message-parts.js";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { PRE_START_LABEL } from "../../../src/model/hooks/pre-start.js";
+import { oneLine } from "../../../src/model/text/message-parts.js";
 import { AFTER_MIGRATION, app, chain, migrating, startShop } from "./shop.js";
 
 for (const [title, line, status, expected] of [

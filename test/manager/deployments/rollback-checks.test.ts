@@ -1,7 +1,8 @@
 /** Tests that a rollback passes the checks of a deployment, and that an undo says how it has ended. */
-import { oneLine } from "../../../src/model/text/message-parts.js";
+
 import test, { type ExecutionContext } from "ava";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { oneLine } from "../../../src/model/text/message-parts.js";
 import { serveVolumes } from "../../cli/serve-volumes.js";
 import { app, startShop } from "./shop.js";
 
@@ -54,7 +55,10 @@ test("a rollback is refused when its volume is missing, or no node meets its con
   disk.clear();
   const { stderr } = await run(ROLLBACK, 1);
   t.regex(stderr, /service shop_db: volume shop_data is missing on node host1, so no task can start/);
-  t.regex(oneLine(stderr), /service shop_api cannot run, because no node meets its constraints \(node.labels.ssd==yes\)/);
+  t.regex(
+    oneLine(stderr),
+    /service shop_api cannot run, because no node meets its constraints \(node.labels.ssd==yes\)/,
+  );
   t.deepEqual(images(), ["db:2", "web:2"]);
 });
 

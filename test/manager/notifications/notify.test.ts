@@ -1,5 +1,5 @@
 /** Runs `tsctl notify` against a manager whose clock the test moves, with a receiver on loopback. */
-import { oneLine } from "../../../src/model/text/message-parts.js";
+
 import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -29,6 +29,7 @@ import { FEATURES } from "../../../src/manager/features.js";
 import { checkPromotion } from "../../../src/manager/mixed-versions/feature-use.js";
 import { FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
 import { STACK_LABEL } from "../../../src/model/labels/stack-labels.js";
+import { oneLine } from "../../../src/model/text/message-parts.js";
 import { processService, TestCluster } from "../test-cluster.js";
 
 /** It is in every URL and every response. */

@@ -1,6 +1,5 @@
 /** Tests the one-off tasks that a real manager creates. test/cluster/one-off.test.ts runs them. */
-import { withOneLine } from "../../one-line.js";
-import { oneLine } from "../../../src/model/text/message-parts.js";
+
 import { Readable } from "node:stream";
 import test, { type ExecutionContext } from "ava";
 import { Service } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
@@ -11,8 +10,10 @@ import { oneOffMounts } from "../../../src/manager/features/tasks/one-off/mounts
 import { toolboxTask } from "../../../src/manager/features/tasks/one-off/toolbox-task.js";
 import { FEATURES_LABEL, LOAD_BALANCER_LABEL } from "../../../src/model/labels/node-labels.js";
 import { isOneOff } from "../../../src/model/labels/task-label.js";
+import { oneLine } from "../../../src/model/text/message-parts.js";
 import { containerOf } from "../../../src/model/workload.js";
 import { execute } from "../../cli/run.js";
+import { withOneLine } from "../../one-line.js";
 import { processService, TestCluster } from "../test-cluster.js";
 
 const IMAGE = `registry.test/web@sha256:${"a".repeat(64)}`;
@@ -158,7 +159,10 @@ test("exec --image says in one line why there can be no toolbox, and leaves none
     stderr: `tsctl: cannot start a toolbox in web.1: node host1 runs Docker or an older tswarm without toolboxes: see "tsctl upgrade --help"\n`,
   });
   await cluster.untilRunning((await cluster.createService(processService("script", 1))).id, 1);
-  t.regex(oneLine((await exec("--image box script")).stderr), /^tsctl: .* script\.1 is not a container; omit --image .*\n$/);
+  t.regex(
+    oneLine((await exec("--image box script")).stderr),
+    /^tsctl: .* script\.1 is not a container; omit --image .*\n$/,
+  );
   for (const line of ["web", "--image Box! web", "--image box web -it", "--with-registry-auth web sh"]) {
     t.like(await exec(line), { status: 2 }, line);
   }

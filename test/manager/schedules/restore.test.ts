@@ -1,5 +1,5 @@
 /** Starts a manager again on its log, a day later, as `tswarmd restore` leaves it. */
-import { oneLine } from "../../../src/model/text/message-parts.js";
+
 import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { createServer } from "node:http";
@@ -10,6 +10,7 @@ import test, { type ExecutionContext } from "ava";
 import { ControlService } from "../../../src/api/generated/docker/swarmkit/v1/control.js";
 import { SecretSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { writeRestoreNote } from "../../../src/manager/member/restore-note.js";
+import { oneLine } from "../../../src/model/text/message-parts.js";
 import { execute } from "../../cli/run.js";
 import { MemoryDisk } from "../../raft/disk/memory-disk.js";
 import { temporaryDirectory } from "../../temporary-directory.js";

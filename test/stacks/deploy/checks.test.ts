@@ -52,8 +52,14 @@ configs: { site: { content: a }, page: { content: '{{ secret "key" }}', template
   for (const command of ["diff", "deploy"] as const) {
     const { status, stderr } = await stack(command, file);
     t.is(status, 1);
-    t.regex(oneLine(stderr), /^tsctl: nothing was changed: network shop_back: network driver "bridge" is not available/);
-    t.regex(oneLine(stderr), /; service shop_sysctl: .*"vm.max_map_count".*; service shop_port: port 2377\/tcp is used/);
+    t.regex(
+      oneLine(stderr),
+      /^tsctl: nothing was changed: network shop_back: network driver "bridge" is not available/,
+    );
+    t.regex(
+      oneLine(stderr),
+      /; service shop_sysctl: .*"vm.max_map_count".*; service shop_port: port 2377\/tcp is used/,
+    );
     t.regex(oneLine(stderr), /; service shop_template: invalid template: .*key/);
     t.notRegex(stderr, /shop_good/);
   }
@@ -66,7 +72,10 @@ test("a port is taken only after another service has given it up", async (t) => 
   const taking = "{ image: a, ports: ['80:80'] }";
   t.is((await stack("deploy", `services: { old: ${taking} }`)).status, 0);
   const early = await stack("deploy", `services: { new: ${taking}, old: ${free} }`);
-  t.regex(oneLine(early.stderr), /nothing was changed: service shop_new: port '80' is already in use by service 'shop_old'/);
+  t.regex(
+    oneLine(early.stderr),
+    /nothing was changed: service shop_new: port '80' is already in use by service 'shop_old'/,
+  );
   t.is((await stack("diff", `services: { old: ${free}, new: ${taking} }`)).status, 0);
 });
 

@@ -1,5 +1,5 @@
 /** Tests the order in which a renamed service takes over, against a real manager. */
-import { oneLine } from "../../../src/model/text/message-parts.js";
+
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
@@ -7,6 +7,7 @@ import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.j
 import { serviceName } from "../../../src/manager/calls/names.js";
 import { routeTable } from "../../../src/manager/features/ingress/route-table.js";
 import { isOnNode } from "../../../src/manager/task-rules/task-life.js";
+import { oneLine } from "../../../src/model/text/message-parts.js";
 import { containerOf } from "../../../src/model/workload.js";
 import { execute, start } from "../../cli/run.js";
 import { TestCluster } from "../../manager/test-cluster.js";

@@ -1,5 +1,5 @@
 /** Tests the keys that were ignored so far: what they become, and when an existing service gains them. */
-import { oneLine } from "../../../src/model/text/message-parts.js";
+
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
@@ -7,6 +7,7 @@ import { RestartPolicy_RestartCondition as Condition } from "../../../src/api/ge
 import { PINS } from "../../../src/manager/features/storage/volumes/records.js";
 import { addExtension } from "../../../src/manager/resource-records.js";
 import { IGNORED_BY_DOCKER } from "../../../src/model/stacks/ignored-by-docker.js";
+import { oneLine } from "../../../src/model/text/message-parts.js";
 import { readWorkload } from "../../../src/model/workload.js";
 import { ignoredKeys } from "../../../src/stacks/deploy/ignored-keys.js";
 import { mergedFile } from "../../../src/stacks/merged-file.js";
@@ -127,7 +128,10 @@ test("an existing service gains a key only with the flag, and then keeps it", as
   const VPN = "network_mode: 'service:vpn'";
   const refused = await deploy(VPN);
   t.is(refused.status, 1);
-  t.regex(oneLine(refused.stderr), /^tsctl: nothing was changed: .*compose.yaml:1: services.web.network_mode: [^\n]*\n$/);
+  t.regex(
+    oneLine(refused.stderr),
+    /^tsctl: nothing was changed: .*compose.yaml:1: services.web.network_mode: [^\n]*\n$/,
+  );
   t.is(web(), undefined!);
 
   t.is((await deploy("ports: ['80:80']")).status, 0);
@@ -148,15 +152,24 @@ test("an existing service gains a key only with the flag, and then keeps it", as
   t.is((await deploy(VPN, "--apply-ignored-keys")).status, 1);
   t.is((await deploy(KEYS, "--apply-ignored-keys")).status, 0);
   t.deepEqual([targets(), web().spec?.endpoint?.ports], [["/dev/shm"], []]);
-  t.regex(oneLine((await deploy(KEYS)).stderr), /^tsctl: warning: service web: ports have no effect.*\nnothing to change/);
+  t.regex(
+    oneLine((await deploy(KEYS)).stderr),
+    /^tsctl: warning: service web: ports have no effect.*\nnothing to change/,
+  );
   t.is((await deploy("tmpfs: /run")).status, 0);
   t.deepEqual(targets(), ["/run"], "a service of tswarm's needs no flag for what only Docker ignores");
 
   // As after a migration, the service is older than the first term of tswarm's leader.
   await store.update((tx) => tx.remove("extension", PINS.kind));
-  t.regex(oneLine((await deploy("tmpfs: /run, oom_score_adj: 5")).stderr), /without oom_score_adj.*\nnothing to change/);
+  t.regex(
+    oneLine((await deploy("tmpfs: /run, oom_score_adj: 5")).stderr),
+    /without oom_score_adj.*\nnothing to change/,
+  );
   await store.update((tx) => addExtension(tx, PINS.kind));
-  t.regex(oneLine((await deploy("tmpfs: /run, oom_score_adj: 5")).stderr), /without oom_score_adj.*\nnothing to change/);
+  t.regex(
+    oneLine((await deploy("tmpfs: /run, oom_score_adj: 5")).stderr),
+    /without oom_score_adj.*\nnothing to change/,
+  );
 });
 
 const BIND = "type: bind, source: /a, target: /a";

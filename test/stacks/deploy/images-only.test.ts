@@ -1,8 +1,9 @@
 /** Tests `stack deploy --images-only` against a real manager, in a checkout that has none of the stack's secrets. */
-import { oneLine } from "../../../src/model/text/message-parts.js";
+
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
+import { oneLine } from "../../../src/model/text/message-parts.js";
 import { execute } from "../../cli/run.js";
 import { TestCluster } from "../../manager/test-cluster.js";
 import { temporaryDirectory } from "../../temporary-directory.js";

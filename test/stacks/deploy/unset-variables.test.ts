@@ -1,12 +1,12 @@
 /** Tests that a variable which is not set changes no running service, against a real manager. */
 
-import { withOneLine } from "../../one-line.js";
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { oneLine } from "../../../src/model/text/message-parts.js";
 import { execute } from "../../cli/run.js";
 import { TestCluster } from "../../manager/test-cluster.js";
+import { withOneLine } from "../../one-line.js";
 import { temporaryDirectory } from "../../temporary-directory.js";
 
 async function start(t: ExecutionContext) {

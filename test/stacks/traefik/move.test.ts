@@ -1,11 +1,12 @@
 /** Tests a move from Traefik with `tsctl`, against a real manager. */
-import { oneLine } from "../../../src/model/text/message-parts.js";
+
 import { execFile } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import test from "ava";
+import { oneLine } from "../../../src/model/text/message-parts.js";
 import { execute, start } from "../../cli/run.js";
 import { TestCluster } from "../../manager/test-cluster.js";
 import { temporaryDirectory } from "../../temporary-directory.js";
