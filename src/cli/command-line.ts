@@ -19,6 +19,7 @@ import type { Action } from "./invocation.js";
 import { LocalConnections, sshSettings } from "./local-connections.js";
 import { printMessage } from "./render/message.js";
 import { readSettings, type Settings } from "./settings.js";
+import { pathOf } from "./short-help.js";
 import type { Terminal } from "./terminal.js";
 import { lacksStack, typedNames } from "./up/name-arguments.js";
 
@@ -159,14 +160,10 @@ function configure(command: Command, terminal: Terminal, onUsageError: (text: st
         .replace(/^error: /, "")
         .replace(/\.$/, "")
         .replace(/\s*\n\s*/g, " ");
-      onUsageError(`${line}; see ${commandPath(command)} --help`);
+      onUsageError(`${line}; see ${pathOf(command)} --help`);
     },
   });
   for (const child of command.commands) configure(child, terminal, onUsageError);
-}
-
-function commandPath(command: Command): string {
-  return command.parent ? `${commandPath(command.parent)} ${command.name()}` : command.name();
 }
 
 function report(error: unknown, terminal: Terminal): number {

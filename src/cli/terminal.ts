@@ -96,7 +96,8 @@ async function pass(stream: NodeJS.WriteStream, bytes: Uint8Array): Promise<void
 
 /** Matches join tokens, unlock keys and dashboard tokens, also those with a typing error in them. */
 const SECRETS = /\b(SWMTKN|SWMKEY|SWMDSH)-[A-Za-z0-9+/=-]+/gi;
-const PRIVATE_KEYS = /(-----BEGIN [A-Z ]*PRIVATE KEY-----)[\sA-Za-z0-9+/=\\]+(?=-----END)/g;
+/** On a screen, a message may have been wrapped at any of these spaces. */
+const PRIVATE_KEYS = /(-----BEGIN\s[A-Z\s]*PRIVATE\s+KEY-----)[\sA-Za-z0-9+/=\\]+(?=-----END)/g;
 
 /** Removes secrets from a text for errors and progress, so that a secret typed in a wrong place is not repeated. */
 export function withoutSecrets(text: string): string {

@@ -1,6 +1,7 @@
 /** Tests how tsctl lays out a message of one line. */
 import test from "ava";
 import { messageText } from "../../src/cli/render/message.js";
+import { withoutSecrets } from "../../src/cli/terminal.js";
 import { oneLine } from "../../src/model/text/message-parts.js";
 
 const PIPE = { isScreen: false, columns: () => 80 };
@@ -67,4 +68,12 @@ test("on a narrow screen, words stay whole and a command can still be pasted", (
 
 test("control characters from a server cannot begin a line of their own", (t) => {
   t.is(messageText("a\ntsctl: b; the \x1b[2J end", PIPE), "tsctl: a tsctl: b\n  The \\x1b[2J end.\n");
+});
+
+test("a private key is removed wherever its message is wrapped", (t) => {
+  const key = ["-----BEGIN EC", "PRIVATE KEY-----", "c2VjcmV0", "-----END EC PRIVATE KEY-----"].join(" ");
+  for (let columns = 20; columns <= 80; columns++) {
+    const printed = messageText(`no such file: ${key}`, { isScreen: true, columns: () => columns });
+    t.notRegex(withoutSecrets(printed), /c2VjcmV0/, `${columns} columns`);
+  }
 });
