@@ -2,6 +2,8 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { Icon } from "./icon.js";
 
 const CONFIRMATION_MS = 1500;
+/** A flag gets an element of its own, or a browser would break the line after one of its hyphens. */
+const FLAG = /(?<= )(-[\w-]+)/;
 
 /** A command line with a button that copies it. */
 export function Command({ text }: { readonly text: string }) {
@@ -23,7 +25,9 @@ export function Command({ text }: { readonly text: string }) {
   };
   return (
     <div class="command">
-      <code ref={code}>{text}</code>
+      <code ref={code}>
+        {text.split(FLAG).map((part, at) => (at % 2 === 0 ? part : <span key={part + at}>{part}</span>))}
+      </code>
       <button type="button" class="icon-button" title={isCopied ? "Copied" : "Copy the command"} onClick={copy}>
         <Icon name={isCopied ? "check" : "copy"} />
       </button>

@@ -19,17 +19,17 @@ export function Message({ text, name }: { readonly text: string; readonly name?:
       {details.map((sentence) => (
         <p key={sentence}>{sentence}</p>
       ))}
-      {hints.map(([purpose, command]) => (
-        <div key={command}>
-          <p>{purpose}:</p>
-          <Command text={command} />
-        </div>
-      ))}
       {output && (
         <p>
           Output: <span class="mono">{output}</span>
         </p>
       )}
+      {hints.map(([purpose, command]) => (
+        <div key={command} class="message-hint">
+          <p>{purpose}:</p>
+          <Command text={command} />
+        </div>
+      ))}
     </div>
   );
 }

@@ -1,5 +1,6 @@
 /** Shows what is wrong, why, and the command that helps. */
 import type { ComponentChildren } from "preact";
+import { causeParts } from "../../../model/text/cause-parts.js";
 import type { ProblemRow } from "../../views/problems.js";
 import { capital, formatCount } from "../format.js";
 import { type Target, useRoute } from "../route.js";
@@ -82,6 +83,8 @@ export function Problem({ problem, children }: ProblemProps) {
             {moreAffected > 0 && ` and ${formatCount(moreAffected)} more`}
           </p>
         )}
+        {/* Without its own label, the command would seem to belong to the last hint of the cause. */}
+        {command && causeParts(cause).hints.length > 0 && <p class="next-step">Next step:</p>}
         <div class="remedy">
           {command && <Command text={command} />}
           {area === "networks" && <Link to={{ view: "networks" }}>Networks</Link>}
