@@ -29,6 +29,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "https/first-application",
     "migrate/docker-state/recorded",
     "migrate/docker-state/recorded-leader",
+    "packaging/key-file",
     "packaging/three-commands",
     "simulation/planted",
     "simulation-cluster/planted",
