@@ -43,6 +43,17 @@ test("ntfy gets the cause and the command below a title, and the URL's own param
   t.regex(request("ntfy", [ENTRY], 600_000).body!, /delayed\. It is from 1970-01-01/);
 });
 
+test("advice in a cause stands on its own line, with its command at the end", (t) => {
+  const cause = 'the disk is full; no task can start; to free space, run "tsctl image prune"';
+  t.deepEqual(request("ntfy", [{ ...ENTRY, cause }]).body!.split("\n"), [
+    "Cause: the disk is full.",
+    "No task can start.",
+    "To free space: tsctl image prune",
+    "Next step: docker pull a@sha256:1",
+  ]);
+  t.is(JSON.parse(request("webhook", [{ ...ENTRY, cause }]).body!).problems[0].cause, cause);
+});
+
 test("names are no markup and mention nobody", (t) => {
   const entries = [{ ...ENTRY, subject: { ...ENTRY.subject, name: "<!channel> <@1> @everyone ``` &" } }];
   const [slack, discord] = ["slack", "discord"].map((kind) => JSON.parse(request(kind, entries).body!));

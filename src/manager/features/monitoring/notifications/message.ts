@@ -2,8 +2,10 @@
 import type { NotificationTarget } from "../../../../api/generated/tswarm/v1/notifications.js";
 import { humanDuration, utcText } from "../../../../api/time.js";
 import { groupBy } from "../../../../async/get-or-add.js";
+import type { HostStep } from "../../../../diagnosis/notifying/host-step.js";
 import type { WordedProblem } from "../../../../diagnosis/problem.js";
 import { counted } from "../../../../model/text/format.js";
+import { messageParts } from "../../../../model/text/message-parts.js";
 import { type AlertPlan, type Condition, hasBeenError } from "./plan.js";
 import { type ReleaseNews, releaseLines, releaseTitle } from "./release-news.js";
 
@@ -12,6 +14,8 @@ export interface Entry extends Pick<WordedProblem, "severity" | "subject" | "sum
   /** COMPAT(0.3.0): a problem that such a leader has sent is resolved without it. */
   readonly kind?: WordedProblem["kind"] | undefined;
   readonly status: "firing" | "resolved";
+  /** The same command without ssh, if it has to run on a certain host. */
+  readonly onHost?: HostStep | undefined;
   /** The conditions that it is about; each appears again when it is resolved. */
   readonly ids: readonly string[];
   readonly since: string;
@@ -53,10 +57,21 @@ export function messageOf(
     ids: readonly string[],
     texts: Omit<Entry, "status" | "ids" | "since">,
   ): Entry => {
-    const { kind, severity, subject, summary, cause, command } = texts;
+    const { kind, severity, subject, summary, cause, command, onHost } = texts;
     const since = new Date(alertOf.get(ids[0]!)!.sinceMs).toISOString();
     const sentIds = new Set(ids.map((id) => alertOf.get(id)!.sentAs ?? id));
-    return { status, ids: [...sentIds], kind, severity, subject, summary, cause, command, since };
+    return {
+      status,
+      ids: [...sentIds],
+      kind,
+      severity,
+      subject,
+      summary,
+      cause,
+      command,
+      ...(onHost && { onHost }),
+      since,
+    };
   };
   const firing = (conditions: readonly Condition[]): Entry[] =>
     [...groupBy(conditions.filter(isWanted), ({ problem }) => problem)].map(([problem, group]) =>
@@ -100,7 +115,7 @@ export function bodyOf({ entries, omitted, timeMs, release }: Message, nowMs: nu
     parts.push(part);
   }
   const left = entries.length - parts.length + omitted;
-  if (left > 0) parts.push(`${counted(left, "problem")} not shown here: run tsctl why`);
+  if (left > 0) parts.push(`${counted(left, "problem")} not shown here.\nNext step: tsctl why`);
   return [...parts, ...late].join("\n\n");
 }
 
@@ -111,9 +126,22 @@ function headingOf({ status, severity, subject, summary, repeated, removed, now 
   return `${label}: ${subject.kind === "cluster" ? "" : `${subject.kind} ${subject.name}: `}${now}`;
 }
 
-function detailsOf({ status, summary, cause, command, since, until, repeated }: Entry): string {
+function detailsOf(entry: Entry): string {
+  const { status, summary, cause, since, until, repeated } = entry;
   const start = utcText(Date.parse(since));
-  if (status === "firing") return `${repeated ? `It began at ${start}.\n` : ""}Cause: ${cause}\nNext step: ${command}`;
+  if (status === "firing")
+    return [...(repeated ? [`It began at ${start}.`] : []), ...causeLines(cause), nextStep(entry)].join("\n");
   if (until === undefined) return `It began at ${start}.`;
   return `The problem lasted ${humanDuration(Date.parse(until) - Date.parse(since))}, from ${start}.\nIt was: ${summary}`;
+}
+
+/** Gives each clause a line. Receivers wrap long lines themselves. */
+function causeLines(cause: string): readonly string[] {
+  const { headline, details, hints } = messageParts(cause);
+  const further = [...details, ...hints.map(([purpose, command]) => `${purpose}: ${command}`)];
+  return [`Cause: ${further.length === 0 ? headline : headline.replace(/(?<![.?])$/, ".")}`, ...further];
+}
+
+function nextStep({ command, onHost }: Entry): string {
+  return onHost ? `Next step, as root on the host ${onHost.name}: ${onHost.command}` : `Next step: ${command}`;
 }
