@@ -45,6 +45,11 @@ export interface Terminal {
 const FALLBACK_COLUMNS = 80;
 const FALLBACK_ROWS = 24;
 
+/** Returns the width of standard error in cells; undefined when it is not a screen. */
+export function errorColumns(terminal: Pick<Terminal, "isScreen" | "columns">): number | undefined {
+  return terminal.isScreen ? terminal.columns() : undefined;
+}
+
 /** Returns the terminal of this process. */
 export function processTerminal(): Terminal {
   const output: Partial<WriteStream> = process.stdout;

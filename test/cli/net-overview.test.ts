@@ -454,6 +454,16 @@ test("a narrow screen is kept to, and --no-trunc cuts no name", (t) => {
   t.false(shown(scene, { full: true }).includes("…"));
 });
 
+test("a screen loses columns where a pipe gets cut names", (t) => {
+  const hostname = (at: number) => `ip-172-31-22-10${at}.eu-central-1.compute.internal`;
+  const scene = { ...FLOODED, hostname, node: { 3: BLOCKED }, items: { 1: [LOST_LINK] } };
+  t.true(shown(scene).includes("…"));
+  const screen = shown(scene, { isScreen: true });
+  t.false(screen.includes("…"));
+  t.deepEqual(widerThan(80, screen), []);
+  t.regex(screen, /^TASK +NODE .*STATE$/m);
+});
+
 test("only the verdict is coloured, and control characters from a node are escaped", (t) => {
   t.is(shown({}, { hasColour: true }), shown({}).replace(/.*/, "\x1b[32m$&\x1b[0m"));
   const evil = "\x1b[2J";

@@ -1,11 +1,13 @@
 import { X509Certificate } from "node:crypto";
 import { DnsSettings, type IngressStatus, type ProxyStatus } from "../../api/generated/tswarm/v1/ingress.js";
 import type { Struct } from "../../model/template/values.js";
+import { messageParts } from "../../model/text/message-parts.js";
 import { requireIngress } from "../../operations/ingress/status.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { addPretty, inspectEach } from "../inspect.js";
 import type { Action, Invocation } from "../invocation.js";
 import { printJson } from "../render/list.js";
+import { detailsText } from "../render/message.js";
 import { renderSections } from "../render/sections.js";
 import { renderTable, visible } from "../render/table.js";
 import { capital } from "../render/words.js";
@@ -24,7 +26,7 @@ const inspectIngress: Action = async (invocation) => {
       find: () => requireIngress(connection),
       toJson: ingressJson,
       shape: ingressShape,
-      describe: async (status) => describe(status, invocation.terminal.outputColumns()),
+      describe: async (status) => describeIngress(status, invocation.terminal.outputColumns()),
     },
   );
 };
@@ -77,44 +79,55 @@ function proxiesOf({ proxies, stopping }: IngressStatus): readonly Proxy[] {
   return [...proxies.map((one) => withState(one, stateOf(one))), ...stopping.map((one) => withState(one, "stopping"))];
 }
 
-function describe(status: IngressStatus, columns: number | undefined): string {
+/** @param columns the width of the screen; undefined for a file or a pipe */
+export function describeIngress(status: IngressStatus, columns: number | undefined): string {
   const { isEnabled, email, constraints, acmeDirectory, acmeRoots, skipsUrlTest, trustedProxies } = status.settings!;
   if (!isEnabled && email === "") return renderSections([["Ingress", "disabled"]]);
   const dns = DnsSettings.create(status.settings!.dns);
-  const settings = renderSections([
-    ["Ingress", isEnabled ? "enabled" : "disabled"],
-    ["Email", email],
-    ["ACME directory", acmeDirectory || (email && "Let's Encrypt")],
-    ["URL test", skipsUrlTest ? "skipped" : "on"],
-    ["ACME roots", subjectsOf(acmeRoots)],
-    ["DNS provider", dns.provider],
-    ["DNS endpoint", dns.endpoint],
-    ["DNS secret", dns.secret],
-    ["DNS domains", dns.domains],
-    ["DNS resolvers", dns.resolvers],
-    ["Constraints", constraints],
-    ["Trusted proxies", trustedProxies],
-    ["PROXY protocol from", status.settings!.proxyProtocol?.senders ?? []],
+  const settings = renderSections(
     [
-      "Access log",
-      status.settings!.logsAccess ? `on${status.settings!.logsQueries ? ", with query strings" : ""}` : "",
+      ["Ingress", isEnabled ? "enabled" : "disabled"],
+      ["Email", email],
+      ["ACME directory", acmeDirectory || (email && "Let's Encrypt")],
+      ["URL test", skipsUrlTest ? "skipped" : "on"],
+      ["ACME roots", subjectsOf(acmeRoots)],
+      ["DNS provider", dns.provider],
+      ["DNS endpoint", dns.endpoint],
+      ["DNS secret", dns.secret],
+      ["DNS domains", dns.domains],
+      ["DNS resolvers", dns.resolvers],
+      ["Constraints", constraints],
+      ["Trusted proxies", trustedProxies],
+      ["PROXY protocol from", status.settings!.proxyProtocol?.senders ?? []],
+      [
+        "Access log",
+        status.settings!.logsAccess ? `on${status.settings!.logsQueries ? ", with query strings" : ""}` : "",
+      ],
     ],
-  ]);
+    0,
+    columns,
+  );
   const proxies = proxiesOf(status);
   if (proxies.length === 0) return isEnabled ? `${settings}\nNo node matches the constraints.\n` : settings;
   const table = renderTable<Proxy>(
     [
       { title: "NODE", value: ({ hostname }) => hostname },
       { title: "STATE", value: ({ state }) => capital(state) },
-      { title: "HAPROXY", value: ({ version }) => version },
+      { title: "HAPROXY", priority: "low", value: ({ version }) => version },
     ],
     proxies,
     { columns },
   );
-  const problems = problemLines([...status.proxies, ...status.stopping]).flatMap((line) =>
-    wrap(visible(line), columns ?? Number.POSITIVE_INFINITY),
-  );
-  return [settings, table, ...(problems.length > 0 ? [`${problems.join("\n")}\n`] : [])].join("\n");
+  const problems = problemLines([...status.proxies, ...status.stopping]).map((line) => problemText(line, columns));
+  return [settings, table, ...(problems.length > 0 ? [problems.join("")] : [])].join("\n");
+}
+
+/** On a screen, the cause and the advice stand below what has failed. A pipe gets one line. */
+function problemText(problem: string, columns: number | undefined): string {
+  if (!columns) return `${visible(problem)}\n`;
+  const { headline, ...rest } = messageParts(problem);
+  const first = wrap(visible(headline), columns, "    ").join("\n");
+  return `${first}\n${detailsText(rest, { isScreen: true, columns: () => columns })}`;
 }
 
 function subjectsOf(pem: string): readonly string[] {

@@ -121,9 +121,9 @@ export function statusText(status: MigrationStatus, columns: number): string {
     [
       { title: "HOSTNAME", value: ({ id, hostname }) => (id === thisHost.nodeId ? `${hostname} *` : hostname) },
       { title: "RUNS", value: ({ side }) => SIDE_NAMES[side] },
-      { title: "ROLE", value: ({ role }) => capital(role) },
+      { title: "ROLE", priority: "high", value: ({ role }) => capital(role) },
       { title: "STATUS", value: ({ status }) => capital(status) },
-      { title: "AVAILABILITY", value: ({ availability }) => capital(availability) },
+      { title: "AVAILABILITY", priority: "medium", value: ({ availability }) => capital(availability) },
     ],
     hosts,
     { columns: columns || undefined },

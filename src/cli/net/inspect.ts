@@ -105,7 +105,11 @@ function page(invocation: Invocation, title: string, evidence: Evidence): string
   const flags = new FlagReader(invocation.flags);
   const options = { all: flags.isSet("--all"), full: invocation.flags.trunc === false, hasColour: terminal.hasColour };
   const width = Math.max(MIN_COLUMNS, terminal.outputColumns() || WIDTH);
-  const overview = renderOverview(overviewOf(evidence, resolveNames), { ...options, columns: width });
+  const overview = renderOverview(overviewOf(evidence, resolveNames), {
+    ...options,
+    columns: width,
+    isScreen: terminal.isOutputScreen,
+  });
   if (terminal.isOutputScreen && !options.all && !flags.isSet("--tables")) return overview;
   const columns = options.full ? undefined : terminal.outputColumns();
   const traffic =
@@ -117,7 +121,7 @@ function page(invocation: Invocation, title: string, evidence: Evidence): string
   const nodes = observations.map((one) =>
     traffic === undefined && one.result ? { ...one, result: { ...one.result, refusals: undefined } } : one,
   );
-  return `${overview}\n${renderObservations(title, nodes, { ...options, traffic, place })}`;
+  return `${overview}\n${renderObservations(title, nodes, { ...options, columns, traffic, place })}`;
 }
 
 /** Defines `tsctl net inspect` and its flags. */

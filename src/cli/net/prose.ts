@@ -15,8 +15,3 @@ export function sentencesOf(found: string): readonly string[] {
   const [first = "", ...others] = clausesOf(found);
   return others.length === 0 ? [first] : [`${first}.`, ...others.map(asSentence)];
 }
-
-/** Gives each clause of the remedies a line. A line may end with a command, so it is not wrapped and has no period. */
-export function remedyLines(rows: readonly { readonly remedy: string }[]): readonly string[] {
-  return [...new Set(rows.map(({ remedy }) => remedy))].flatMap(clausesOf);
-}

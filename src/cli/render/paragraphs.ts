@@ -6,7 +6,7 @@ export const WIDTH = 80;
 
 /** Breaks a command with backslashes, so that it can still be pasted. A quoted word stays whole. */
 export function commandLines(command: string, prefix = "  ", width = WIDTH): readonly string[] {
-  const [first = "", ...words] = visible(command).match(/(?:'[^']*'|\\.|\S)+/g) ?? [];
+  const [first = "", ...words] = visible(command).match(/(?:'[^']*'|"[^"]*"|\\.|\S)+/g) ?? [];
   const lines = [prefix + first];
   for (const [at, word] of words.entries()) {
     const longer = `${lines.at(-1)} ${word}`;

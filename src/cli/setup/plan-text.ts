@@ -7,11 +7,12 @@ import { PROGRAM_NAMES } from "./host-checks.js";
 import { joinsGroup } from "./host-steps.js";
 import type { HostPlan, SetupOptions, SetupPlan } from "./plan.js";
 
+/** The user agrees to all of this, so a narrow screen moves columns below their rows, and leaves none out. */
 const COLUMNS: readonly Column<HostPlan>[] = [
   { title: "HOST", value: ({ facts }) => facts.label },
   { title: "ADDRESS", value: ({ address, isTranslated }) => (isTranslated ? `${address} (NAT)` : address) },
   { title: "ROLE", value: ({ isManager }) => (isManager ? "manager" : "worker") },
-  { title: "INSTALL", value: (host) => missing(host).join(", ") || "nothing" },
+  { title: "INSTALL", holds: "list", value: (host) => missing(host).join(", ") || "nothing" },
 ];
 
 const WITHOUT_PROXY = `Leave the HTTPS proxy off. For Let's Encrypt, add --email ADDRESS. For the private CA, run "tsctl ingress enable" afterwards.`;
@@ -20,12 +21,21 @@ function missing({ installsTswarm, programs }: HostPlan): string[] {
   return [...(installsTswarm ? ["tswarm"] : []), ...programs.map((program) => PROGRAM_NAMES[program]!)];
 }
 
-/** @param former the context that is the current one so far, if that is another */
-export function planText(plan: SetupPlan, options: SetupOptions, context: string, former?: string): string {
+/**
+ * @param former the context that is the current one so far, if that is another
+ * @param columns the width of the screen; absent for a file or a pipe
+ */
+export function planText(
+  plan: SetupPlan,
+  options: SetupOptions,
+  context: string,
+  former?: string,
+  columns?: number,
+): string {
   const saving = `Save the context ${context}, and make it the current one${former ? ` in place of ${former}` : ""}.`;
   const list = [...stepsOf(plan, options), saving].flatMap((step) => wrap(`- ${visible(step)}`, WIDTH));
   const warnings = plan.warnings.length > 0 ? `\nWarnings:\n${problemsText(plan.warnings)}` : "";
-  return `${renderTable(COLUMNS, plan.hosts)}\n${list.join("\n")}\n${warnings}`;
+  return `${renderTable(COLUMNS, plan.hosts, { columns })}\n${list.join("\n")}\n${warnings}`;
 }
 
 function* stepsOf(plan: SetupPlan, options: SetupOptions): Iterable<string> {

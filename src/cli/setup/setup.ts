@@ -25,6 +25,7 @@ import type { Action, Invocation } from "../invocation.js";
 import { LocalConnections, sshSettings } from "../local-connections.js";
 import { printJson } from "../render/list.js";
 import { printWarnings } from "../render/warnings.js";
+import { errorColumns } from "../terminal.js";
 import { oneOf, parseWhole } from "../values/amount.js";
 import { parseGatewaySubnet } from "../values/gateway-subnet.js";
 import { applySetup } from "./apply.js";
@@ -109,7 +110,7 @@ async function planAndApply(
     printWarnings(terminal, [...new Set(packages.flatMap((one) => one?.warning ?? []))]);
     const { current } = readContexts(terminal.env);
     const former = current === "" || current === context.name ? undefined : current;
-    terminal.writeError(`\n${planText(plan, options, context.name, former)}\n`);
+    terminal.writeError(`\n${planText(plan, options, context.name, former, errorColumns(terminal))}\n`);
     if (!request.isDryRun) {
       await confirmOnTerminal(invocation);
       const hosts = plan.hosts.map((host, at) => ({

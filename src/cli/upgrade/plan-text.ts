@@ -13,15 +13,17 @@ const ACTIONS: Readonly<Record<UpgradeStep["action"], string>> = {
   leave: "left out",
 };
 
-export function planText(steps: readonly UpgradeStep[], version: string, hasAutolock: boolean): string {
+/** @param width that of the screen; absent for a file or a pipe */
+export function planText(steps: readonly UpgradeStep[], version: string, hasAutolock: boolean, width?: number): string {
   const installs = steps.filter(({ action }) => action === "install");
   const isDowngrade = ({ node, action }: UpgradeStep) =>
     action === "install" && compareVersions(node.version, version) > 0;
   const columns: readonly Column<UpgradeStep>[] = [
     { title: "NODE", value: ({ node }) => node.name },
-    { title: "HOST", value: ({ host }) => host?.label ?? "" },
+    { title: "HOST", priority: "low", value: ({ host }) => host?.label ?? "" },
     {
       title: "ROLE",
+      priority: "medium",
       value: ({ node }) => (node.manager === "leader" ? "leader" : node.manager ? "manager" : "worker"),
     },
     { title: "VERSION", value: ({ node }) => releaseOf(node.version) },
@@ -43,7 +45,7 @@ export function planText(steps: readonly UpgradeStep[], version: string, hasAuto
     ),
   ];
   const list = notes.flatMap((note) => (note ? wrap(`- ${visible(note)}`, WIDTH) : []));
-  return `${renderTable(columns, steps)}${list.length > 0 ? `\n${list.join("\n")}\n` : ""}`;
+  return `${renderTable(columns, steps, { columns: width })}${list.length > 0 ? `\n${list.join("\n")}\n` : ""}`;
 }
 
 export function leftOut(steps: readonly UpgradeStep[]): Finding[] {

@@ -24,6 +24,7 @@ import type { Action, Invocation } from "../invocation.js";
 import { LocalConnections } from "../local-connections.js";
 import { printJson } from "../render/list.js";
 import { printWarnings } from "../render/warnings.js";
+import { errorColumns } from "../terminal.js";
 import { shortenPeriod } from "./announce.js";
 import { upgradeHost } from "./apply.js";
 import { type NodeFacts, readNodes } from "./cluster.js";
@@ -80,7 +81,8 @@ const upgrade: Action = async (invocation) => {
     if (other)
       throw new CommandError(`--package: ${other.path} has version ${other.version}, and another package ${version}`);
     printWarnings(terminal, [...new Set(packages.flatMap(({ warning }) => warning ?? []))]);
-    terminal.writeError(`${planText(steps, version, hasAutolock(await currentCluster(connection)))}\n`);
+    const isLocking = hasAutolock(await currentCluster(connection));
+    terminal.writeError(`${planText(steps, version, isLocking, errorColumns(terminal))}\n`);
 
     const isDryRun = invocation.flags.dryRun === true;
     if (!isDryRun) {

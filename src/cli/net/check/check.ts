@@ -12,14 +12,15 @@ import type { CommandDefinition } from "../../command-maker.js";
 import { CommandError, ExitCode } from "../../failure.js";
 import type { Action, Invocation } from "../../invocation.js";
 import { printJson } from "../../render/list.js";
-import { renderSections } from "../../render/sections.js";
 import { printWarnings } from "../../render/warnings.js";
+import { errorColumns } from "../../terminal.js";
 import { checkClient } from "../client/check-client.js";
 import { isClientQuestion } from "../client/plan.js";
 import { listFacts, observeKernels } from "../cluster-facts.js";
 import { askForViews } from "../members/views.js";
 import { checkPath } from "../path/check-path.js";
-import { proseLines, remedyLines, sentencesOf } from "../prose.js";
+import { proseLines, sentencesOf } from "../prose.js";
+import { remedyLines } from "../remedies.js";
 import { causesOf, renderCauses } from "./causes.js";
 import { clientFindings, type SendProbes } from "./clients.js";
 import { closedPortWarnings } from "./closed-ports.js";
@@ -94,7 +95,7 @@ const checkNet: Action = async (invocation) => {
     printJson(invocation, { probes, findings: rows, warnings: warnings.map(gossipRow), missing });
   } else {
     print(invocation, { sent: sent.length, unsent: checked.length - sent.length }, { lossy, lost, clients }, missing);
-    if (warnings.length > 0) terminal.writeError(`\n${renderGossipWarnings(warnings)}`);
+    if (warnings.length > 0) terminal.writeError(`\n${renderGossipWarnings(warnings, errorColumns(terminal))}`);
   }
   return findings.length === 0 && sent.length === checked.length ? ExitCode.success : ExitCode.failure;
 };
@@ -144,10 +145,11 @@ function print(
   const loss = lossy.length === 0 ? "" : "; some tunnels lose packets";
   const verdict =
     sent === 0 ? "no probe has a result, so the state of the network is unknown" : `${outcome}${open}${loss}${hidden}`;
+  const remedies = remedyLines(rows, terminal.outputColumns());
   const blocks = [
     renderCauses(rows, terminal.outputColumns()),
     proseLines(notes),
-    renderSections([["What to do", remedyLines(rows)]]),
+    remedies.length === 0 ? "" : `What to do:\n${remedies.join("\n")}\n`,
     proseLines(missing.map(({ nodes, what, reason }) => `Missing: ${what} of ${nameList(nodes)}: ${reason}`)),
   ];
   // A reader begins at the top, while a script takes the last line.

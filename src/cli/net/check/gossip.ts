@@ -12,9 +12,9 @@ import { GOSSIP_PORT, WITHOUT_GOSSIP } from "../../../model/network/gossip-port.
 import { gossipCauseOf } from "../../../model/status/older-peers.js";
 import { nameList } from "../../../operations/name-list.js";
 import { nodeName } from "../../../operations/objects.js";
-import { visible } from "../../render/table.js";
 import { hasAnswered, isGossiping, type NodeView } from "../members/views.js";
 import { proseLines } from "../prose.js";
+import { labelledRemedy } from "../remedies.js";
 import type { SendProbes } from "./clients.js";
 import { ringPairs } from "./plan.js";
 
@@ -106,7 +106,7 @@ export function gossipRow(warning: GossipWarning) {
 }
 
 /** Formats warnings, those with the same cause together: most often all hosts have the same firewall. */
-export function renderGossipWarnings(warnings: readonly GossipWarning[]): string {
+export function renderGossipWarnings(warnings: readonly GossipWarning[], columns?: number): string {
   if (warnings.length === 0) return "";
   const groups = groupBy(warnings.map(gossipRow), ({ what, found, remedy }) => JSON.stringify([what, found, remedy]));
   const paragraphs = [...groups.values()].map((group) => {
@@ -115,8 +115,7 @@ export function renderGossipWarnings(warnings: readonly GossipWarning[]): string
     const senders = nameList([...new Set(group.flatMap(({ from }) => from))]);
     const problem =
       what === "gossip" ? `no gossip on ${nodes}` : `gossip port ${what} of ${nodes} cannot be reached from ${senders}`;
-    // The remedy is not wrapped, so that a command can be pasted.
-    return `${proseLines([`WARNING: ${problem}: ${found}`])}  Fix: ${visible(remedy)}\n`;
+    return `${proseLines([`WARNING: ${problem}: ${found}`])}${labelledRemedy("  Fix: ", remedy, columns).join("\n")}\n`;
   });
   return `${paragraphs.join("")}${proseLines([`The cluster works without gossip, but ${WITHOUT_GOSSIP}.`])}`;
 }

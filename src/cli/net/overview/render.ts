@@ -13,7 +13,7 @@ import { nameList } from "../../../operations/name-list.js";
 import { byName } from "../../../operations/objects.js";
 import { causeLines, firstSentence, furtherLines, NEXT } from "../../render/cause.js";
 import { commandLines, indented, wrapped } from "../../render/paragraphs.js";
-import { type Column, cutName, displayWidth, pad, visible } from "../../render/table.js";
+import { type Column, cutName, displayWidth, pad, renderTable, visible } from "../../render/table.js";
 import type { Backend } from "./backends.js";
 import type { Drift } from "./drift.js";
 import type { Failure, List } from "./failures.js";
@@ -24,6 +24,8 @@ import { type BalancedPath, type Entry, type Path, worksWell } from "./paths.js"
 export interface OverviewOptions {
   /** The width of the screen in cells. */
   readonly columns: number;
+  /** Whether the page is for a screen, where a table loses columns instead of parts of names. */
+  readonly isScreen?: boolean;
   /** Whether every row is shown. */
   readonly all: boolean;
   /** Whether names and lists of names are shown in full, whatever their length. */
@@ -121,7 +123,7 @@ function pathLines(page: Page): Lines {
   const columns: readonly Column<(typeof rows)[number]>[] = [
     { title: "ADDRESS", value: ({ address }) => address },
     { title: "NODES", value: ({ nodes }) => nodes },
-    { title: "PATH", value: ({ path }) => path },
+    { title: "PATH", holds: "sentence", value: ({ path }) => path },
   ];
   return [...table(page, columns, rows), ...more];
 }
@@ -166,10 +168,15 @@ function backendLines(page: Page): Lines {
   const percent = (share: number): string => (share > 0 && share < 0.005 ? "<1%" : `${Math.round(100 * share)}%`);
   const columns: readonly Column<Backend>[] = [
     { title: "TASK", value: ({ task }) => task },
-    { title: "NODE", value: ({ nodeId }) => page.hostnames.get(nodeId) ?? "-" },
-    { title: "SHARE", value: ({ share }) => (share === undefined ? "-" : percent(share)), align: "right" },
-    { title: "CONNECTIONS", value: ({ connections }) => String(connections ?? "-"), align: "right" },
-    { title: "STATE", value: (one) => stateOf(one) || "serving" },
+    { title: "NODE", priority: "high", value: ({ nodeId }) => page.hostnames.get(nodeId) ?? "-" },
+    {
+      title: "SHARE",
+      priority: "medium",
+      value: ({ share }) => (share === undefined ? "-" : percent(share)),
+      align: "right",
+    },
+    { title: "CONNECTIONS", priority: "low", value: ({ connections }) => String(connections ?? "-"), align: "right" },
+    { title: "STATE", holds: "list", value: (one) => stateOf(one) || "serving" },
   ];
   return [...table(page, columns, shown), ...more];
 }
@@ -209,8 +216,8 @@ function failureLines(page: Page): Lines {
   const columns: readonly Column<Failure>[] = [
     { title: "FROM", value: ({ from }) => from },
     { title: "TO", value: ({ to }) => to },
-    { title: "COUNT", value: ({ count }) => String(count), align: "right" },
-    { title: "LAST", value: ({ ageMs }) => (ageMs === undefined ? "now" : `${shortAge(ageMs)} ago`) },
+    { title: "COUNT", priority: "medium", value: ({ count }) => String(count), align: "right" },
+    { title: "LAST", priority: "low", value: ({ ageMs }) => (ageMs === undefined ? "now" : `${shortAge(ageMs)} ago`) },
     { title: "RESULT", value: (one) => (isOfList(one) ? `not in ${one.outcome.replace("tswarm.", "")}` : one.outcome) },
   ];
   const refusals = shown.flatMap(({ refusal }) => refusal ?? []).slice(0, page.all ? undefined : MOST.refusals);
@@ -240,7 +247,7 @@ function driftLines(page: Page): Lines {
   const columns: readonly Column<Drift>[] = [
     { title: "NODES", value: ({ nodeIds }) => nodesCell(page, nodeIds) },
     { title: "PLACE", value: ({ place }) => place },
-    { title: "DRIFT", value: text },
+    { title: "DRIFT", holds: "sentence", value: text },
   ];
   const isLasting = page.drift.some((one) => one.isLasting);
   const hint = isLasting
@@ -260,7 +267,7 @@ function limited<Row>({ all }: Page, rows: readonly Row[], most: number, matters
   };
 }
 
-/** Wraps the last column, so that a name is cut only where the names leave that column no room. */
+/** Wraps the last column. If the names leave that column no room, a screen loses columns, and a pipe gets cut names. */
 function table<Row>(page: Page, columns: readonly Column<Row>[], rows: readonly Row[]): Lines {
   if (rows.length === 0) return [];
   const cells = rows.map((row) => columns.map(({ value }) => visible(value(row))));
@@ -268,6 +275,8 @@ function table<Row>(page: Page, columns: readonly Column<Row>[], rows: readonly 
     .slice(0, -1)
     .map(({ title }, at) => cells.reduce((most, row) => Math.max(most, displayWidth(row[at]!)), title.length));
   const room = (): number => page.columns - widths.reduce((sum, width) => sum + width + GAP, 0);
+  if (page.isScreen && !page.full && room() < LAST_CELLS)
+    return renderTable(columns, rows, { columns: page.columns }).trimEnd().split("\n");
   while (!page.full && room() < LAST_CELLS) widths[widths.indexOf(Math.max(...widths))]!--;
   return [columns.map(({ title }) => title), ...cells].flatMap((row) => {
     const start = widths

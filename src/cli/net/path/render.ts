@@ -3,7 +3,8 @@ import { type Finding, wordsOf } from "../../../model/findings/finding.js";
 import { nameList } from "../../../operations/name-list.js";
 import { visible } from "../../render/table.js";
 import { wrap } from "../../render/wrap.js";
-import { remedyLines, sentencesOf } from "../prose.js";
+import { sentencesOf } from "../prose.js";
+import { remedyLines } from "../remedies.js";
 import { isFailed, isReached } from "./hops.js";
 
 /** The check from one task. Its names are empty for a service without a running task. */
@@ -31,12 +32,7 @@ export function checksJson(checks: readonly CallerSteps[]) {
 }
 
 /** Shows the caller that has most to say, and sums up the others. */
-export function renderChecks(
-  from: string,
-  to: string,
-  checks: readonly CallerSteps[],
-  columns = DEFAULT_WIDTH,
-): string {
+export function renderChecks(from: string, to: string, checks: readonly CallerSteps[], columns?: number): string {
   const names = (some: readonly CallerSteps[]) => nameList(some.map(({ task, node }) => `${task} on ${node}`));
   const way = (shown: CallerSteps) => `${shown.task === "" ? from : names([shown])} to ${to}`;
   return render(checks, columns, way, (some) => `from ${names(some)}`);
@@ -48,7 +44,7 @@ export function renderClientChecks(
   port: string,
   checks: readonly CallerSteps[],
   unpublished: readonly string[],
-  columns = DEFAULT_WIDTH,
+  columns?: number,
 ): string {
   const way = ({ node }: CallerSteps) => `${client} to port ${port} of ${node}`;
   const at = (some: readonly CallerSteps[]) => `at ${nameList(some.map(({ node }) => node))}`;
@@ -61,12 +57,13 @@ export function renderClientChecks(
 
 function render(
   checks: readonly CallerSteps[],
-  columns: number,
+  columns: number | undefined,
   way: (shown: CallerSteps) => string,
   where: (some: readonly CallerSteps[]) => string,
   notes: readonly string[] = [],
 ): string {
-  const width = Math.max(columns, MIN_WIDTH);
+  const width = Math.max(columns ?? DEFAULT_WIDTH, MIN_WIDTH);
+  const fitted = (text: string) => wrap(visible(text), columns ? width : Number.POSITIVE_INFINITY);
   const failing = checks.filter(({ steps }) => steps.some(isFailed));
   const working = checks.filter(({ steps }) => isReached(steps));
   const unclear = checks.filter((one) => !failing.includes(one) && !working.includes(one));
@@ -79,11 +76,11 @@ function render(
       .flatMap((sentence) => wrap(sentence, width - STEP_CELLS - RESULT_CELLS, ""))
       .join(`\n${" ".repeat(STEP_CELLS + RESULT_CELLS)}`);
   const rows = shown.steps.map(stepRow);
-  const remedies = remedyLines(rows).map((line) => `  ${visible(line)}`);
+  const remedies = remedyLines(rows, columns && width);
   const failed = shown.steps.find(isFailed);
   const title = failed ? `Connections from ${way(shown)} fail at step "${failed.subject}":` : `From ${way(shown)}:`;
   const sentence = (start: string, some: readonly CallerSteps[]) =>
-    some.length > 0 ? ["", visible(`${start} ${where(some)}.`)] : [];
+    some.length > 0 ? ["", ...fitted(`${start} ${where(some)}.`)] : [];
   return [
     ...wrap(visible(title), width),
     row("STEP", "RESULT", "FOUND"),
@@ -91,7 +88,7 @@ function render(
     ...sentence("It also fails", failing.slice(1)),
     ...sentence("It is not known whether it works", unclear),
     ...sentence("It works", working),
-    ...(working.length > 0 ? notes.map(visible) : []),
+    ...(working.length > 0 ? notes.flatMap(fitted) : []),
     ...(remedies.length > 0 ? ["", "What to do:", ...remedies] : []),
     "",
   ].join("\n");
