@@ -15,6 +15,19 @@ import {
   writeUpdateFailure,
 } from "./update-report.js";
 
+export interface ShownTask {
+  /** Such as "shop_web.1 on host1". */
+  readonly place: string;
+  /** The task's error; empty if it has none. */
+  readonly reason: string;
+}
+
+/** Finds a task by its id; undefined if the cluster has removed it. */
+export type FindTask = (id: string) => ShownTask | undefined;
+
+/** Edits what a node or a program has written, as to hide values. */
+type Quote = (text: string) => string;
+
 const OUTCOMES: Partial<Record<UpdateReport["kind"], string>> = {
   paused: "update paused",
   "rolled-back": "update rolled back",
@@ -43,57 +56,11 @@ export function describeUpdateFailure(failure: UpdateFailure, edits: Edits = {})
 function details(report: UpdateReport, edits: Edits): readonly string[] {
   const notes = notesText(report).slice("; ".length);
   return [
-    ...(report.cause ? causeClauses(report.cause, edits) : []),
+    ...(report.cause ? causeClauses(report.cause, byName(edits), edits.quote).map(withArticle) : []),
     ...(notes ? [notes] : []),
     ...waitClauses(report, edits),
     ...logHints(report),
   ];
-}
-
-function causeClauses(cause: UpdateCause, edits: Edits): readonly string[] {
-  switch (cause.kind) {
-    case "task-failed":
-      return [`${taskText(cause.taskId, edits)} failed or exited early`];
-    case "deadline":
-      return [`there was no progress for ${cause.deadline}`, blockerText(cause.blocker, edits)];
-    case "not-handed-over":
-      return [
-        `the task ${cause.member} keeps running, because its pre_stop hook could not hand over: ${quoted(cause.quote, edits)}`,
-      ];
-    case "step-failed":
-      return [`${stepText(cause)} failed: ${quoted(cause.quote, edits)}`];
-    case "step-removed":
-      return [`the job of pre-start step ${cause.step} of ${cause.steps} was removed`];
-    case "steps-not-passed":
-      return ["the pre-start steps of this version have never succeeded"];
-    case "other":
-      return [quoted(cause.quote, edits)];
-  }
-}
-
-function waitClauses({ wait }: UpdateReport, edits: Edits): readonly string[] {
-  return wait ? [`waiting, because ${blockerText(wait, edits)}`] : [];
-}
-
-function blockerText(blocker: Blocker, edits: Edits): string {
-  switch (blocker.kind) {
-    case "route":
-      return `${taskText(blocker.taskId, edits)} ${NO_CONNECTIONS} ${blocker.text}`;
-    case "check":
-      return `${taskText(blocker.taskId, edits)} ${blocker.text}, so its route check fails`;
-    case "budget":
-      return `the task ${blocker.member} cannot stop yet: ${blocker.text}`;
-    case "task": {
-      const state = blocker.state + (blocker.isHeld ? ", and may not start yet" : "");
-      return `${taskText(blocker.taskId, edits)} is ${state}${afterColon(blocker.why, edits)}`;
-    }
-    case "running-step":
-      return `${stepText(blocker)} is still running`;
-    case "waiting-step":
-      return `${stepText(blocker)} has not started${afterColon(blocker.error, edits)}`;
-    case "other":
-      return quoted(blocker.quote, edits);
-  }
 }
 
 /** The command comes last, where it is shown apart. */
@@ -102,18 +69,76 @@ function logHints({ cause, wait }: UpdateReport): readonly string[] {
   return job ? [`to see the step's log, run "tsctl service logs ${job}"`] : [];
 }
 
-function taskText(id: string, { taskId }: Edits): string {
-  return `the task ${taskId?.(id) ?? id}`;
+function waitClauses({ wait }: UpdateReport, edits: Edits): readonly string[] {
+  const clauses = wait ? blockerClauses(wait, byName(edits), edits.quote ?? ((text) => text)) : [];
+  return clauses.map((clause) => `waiting, because ${withArticle(clause)}`);
 }
 
-function stepText({ step, steps }: { readonly step: number; readonly steps: number }): string {
-  return `the pre-start step ${step} of ${steps}`;
+function byName({ taskId }: Edits): FindTask {
+  return (id) => ({ place: taskId?.(id) ?? id, reason: "" });
 }
 
-function quoted(text: string, { quote }: Edits): string {
-  return quote?.(text) ?? text;
+/** Says why an update has failed. */
+export function causeClauses(cause: UpdateCause, findTask: FindTask, quote: Quote = (text) => text): readonly string[] {
+  const step = `pre-start step ${cause.step} of ${cause.steps}`;
+  switch (cause.kind) {
+    case "task-failed":
+      return [failedTaskText(findTask(cause.taskId))];
+    case "deadline":
+      return [
+        ...blockerClauses(cause.blocker, findTask, quote),
+        `the update has made no progress for ${cause.deadline}`,
+      ];
+    case "not-handed-over":
+      return [`task ${cause.member} has not handed over, and keeps running: ${quote(cause.quote)}`];
+    case "step-failed":
+      return [`${step} failed: ${errorText(quote(cause.quote))}`];
+    case "step-removed":
+      return [`the job of ${step} was removed`];
+    case "steps-not-passed":
+      return ["this version has never passed its pre-start steps"];
+    default:
+      return [`the leader has ended the update ${quote(cause.quote)}`];
+  }
 }
 
-function afterColon(text: string | undefined, edits: Edits): string {
-  return text === undefined ? "" : `: ${quoted(text, edits)}`;
+function blockerClauses(blocker: Blocker, findTask: FindTask, quote: Quote): readonly string[] {
+  const task = taskText(blocker.taskId === undefined ? undefined : findTask(blocker.taskId));
+  const step = `pre-start step ${blocker.step} of ${blocker.steps}`;
+  switch (blocker.kind) {
+    case "route":
+      return [`${task} ${NO_CONNECTIONS} ${blocker.text}`];
+    case "check":
+      return [`${task} ${blocker.text}`];
+    case "budget":
+      return [`task ${blocker.member} cannot stop yet: ${blocker.text}`];
+    case "task": {
+      const state = blocker.state + (blocker.isHeld ? ", and may not start yet" : "");
+      return [`${task} is still in the state ${state}${blocker.why ? `: ${errorText(quote(blocker.why))}` : ""}`];
+    }
+    case "running-step":
+      return [`${step} is still running`];
+    case "waiting-step":
+      return [`${step} has not started${blocker.error ? `: ${errorText(quote(blocker.error))}` : ""}`];
+    default:
+      return [quote(blocker.quote)];
+  }
+}
+
+export function failedTaskText(task: ShownTask | undefined): string {
+  return `${taskText(task)} ${task?.reason ? `failed: ${errorText(task.reason)}` : "failed or exited early"}`;
+}
+
+function taskText(task: ShownTask | undefined): string {
+  return task ? `task ${task.place}` : "a new task";
+}
+
+/** Leaves out what a sentence about a task does not need: Docker's prefix "task: ", and the digest after a tag. */
+export function errorText(error: string): string {
+  return error.replace(/(^|: )task: /, "$1").replace(/(:\w[\w.-]*)@sha256:[0-9a-f]{64}/g, "$1");
+}
+
+/** Gives a clause such as "service web …" an article, which can take the capital of a sentence. */
+export function withArticle(clause: string): string {
+  return clause.replace(/^(?=(?:service|task|job|pre-start step) )/, "the ");
 }

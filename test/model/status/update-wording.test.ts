@@ -9,7 +9,7 @@ const PAUSED = "the update of service web is paused";
 const FAILURES: readonly (readonly [stored: string, shown: string])[] = [
   [
     `${PAUSED}: update paused after no progress for 10s: task abc fails its route check: it answers 500 at http://a.test/`,
-    `${PAUSED}; there was no progress for 10s; the task web.2 answers 500 at http://a.test/, so its route check fails`,
+    `${PAUSED}; the task web.2 answers 500 at http://a.test/; the update has made no progress for 10s`,
   ],
   [
     `${PAUSED}: update paused due to failure or early termination of task abc; there is no previous spec to roll back to`,
@@ -18,6 +18,10 @@ const FAILURES: readonly (readonly [stored: string, shown: string])[] = [
   [
     `${PAUSED}: update paused because pre-start step 1 of 2 failed: exit 3; see "service logs a"; there is no previous spec to roll back to`,
     `${PAUSED}; the pre-start step 1 of 2 failed: exit 3; there is no previous spec to roll back to; to see the step's log, run "tsctl service logs a"`,
+  ],
+  [
+    `${PAUSED}: update paused because db.1 has not handed over, and keeps running: pre_stop hook 1 exited with status 3`,
+    `${PAUSED}; the task db.1 has not handed over, and keeps running: pre_stop hook 1 exited with status 3`,
   ],
   [`${PAUSED}: update paused for an unknown reason`, `${PAUSED}; update paused for an unknown reason`],
   [
@@ -37,6 +41,6 @@ test("an update says what it waits for, and the edits reach what it quotes", (t)
   const report = readUpdate({ message: "update in progress; waiting, because task abc is preparing (no secret)" });
   t.is(
     describeUpdate(report, { ...BY_NAME, quote: (text) => text.replace("secret", "(hidden)") }),
-    "update in progress; waiting, because the task web.2 is preparing: no (hidden)",
+    "update in progress; waiting, because the task web.2 is still in the state preparing: no (hidden)",
   );
 });

@@ -2,6 +2,7 @@
 import { errorExcerpt } from "../../../model/logs/error-excerpt.js";
 import { isJob } from "../../../model/service-spec.js";
 import { readUpdate, type UpdateReport } from "../../../model/status/update-report.js";
+import type { FindTask } from "../../../model/status/update-wording.js";
 import type { Hint } from "../../../model/text/message-parts.js";
 import type { Connection } from "../../../operations/connection.js";
 import { endedUpdate } from "../../../operations/convergence/assess.js";
@@ -11,7 +12,6 @@ import { lastLines } from "../../../rollout/progress/task-failure.js";
 import { DetailedError } from "../../failure.js";
 import type { NameOf } from "../../names.js";
 import {
-  type FindTask,
   failureHeadline,
   failureSentence,
   logLines,

@@ -2,6 +2,13 @@
 import type { DeploymentFailure } from "../../../api/generated/tswarm/v1/deployments.js";
 import { errorExcerpt } from "../../../model/logs/error-excerpt.js";
 import { hasFailedAtStep, readUpdateFailure } from "../../../model/status/update-report.js";
+import {
+  causeClauses,
+  errorText,
+  type FindTask,
+  failedTaskText,
+  withArticle,
+} from "../../../model/status/update-wording.js";
 import { clausesOf } from "../../../model/text/message-parts.js";
 import type { Connection } from "../../../operations/connection.js";
 import { unlessFailed } from "../../../operations/failure.js";
@@ -11,17 +18,12 @@ import type { Invocation } from "../../invocation.js";
 import { namesOf } from "../../names.js";
 import { visible } from "../../render/table.js";
 import {
-  causeClauses,
-  errorText,
-  type FindTask,
-  failedTaskText,
   failureHeadline,
   READ_LOG_LINES,
   reportClauses,
   SHOWN_LOG_LINES,
   shownFailure,
   shownStartFailure,
-  withArticle,
 } from "../../service/progress/failure-text.js";
 
 export interface FailureCause {
