@@ -49,6 +49,11 @@ export function humanDuration(spanMs: number): string {
   return `${Math.floor(spanMs / (365 * DAY_MS))} years`;
 }
 
+/** Formats a part of a certificate's lifetime. Lifetimes are set in days, for which weeks and months are too coarse. */
+export function lifetimeText(spanMs: number): string {
+  return spanMs >= 2 * DAY_MS ? `${Math.floor(spanMs / DAY_MS)} days` : humanDuration(spanMs);
+}
+
 const NANOS_PER_SECOND = 1_000_000_000n;
 
 /** Compares two times for sorting. An absent time comes first. */

@@ -55,7 +55,10 @@ export interface Problem {
   readonly cause: string;
   /** What the program that the cause is about has printed. It may hold anything, so it never leaves the cluster in a message. */
   readonly output?: string | undefined;
+  /** Empty where no command helps. */
   readonly command: NextStep;
+  /** The rollback of an update that the problem holds up. It is offered beside the command, at the end of the cause. */
+  readonly rollBack?: NextStep | undefined;
   readonly sinceMs?: number | undefined;
   /** Whether the fault has stopped, or may be a short burst. It is then shown, but not sent. */
   readonly isPast?: boolean;

@@ -15,7 +15,7 @@ export const CLUSTER: Subject = { kind: "cluster", id: "", name: "cluster" };
 export const MAX_ALIKE = 3;
 /** The limit on the effects that a problem spells out. */
 export const MAX_EFFECTS = 3;
-export const LIST_INGRESS = "tsctl ingress ls";
+export const INSPECT_INGRESS = "tsctl ingress inspect --pretty";
 export const ENABLE_INGRESS = "tsctl ingress enable --email ADDRESS";
 
 /** The limit on a text that a node or a program has written. */

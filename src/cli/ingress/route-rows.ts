@@ -6,14 +6,12 @@ import type {
   ProxyRoute,
 } from "../../api/generated/tswarm/v1/ingress.js";
 import type { RouteRules } from "../../api/generated/tswarm/v1/route_rules.js";
-import { humanDuration, timestampMs } from "../../api/time.js";
+import { humanDuration, lifetimeText, timestampMs } from "../../api/time.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { destinationText, protectionsOf } from "../../operations/ingress/rule-text.js";
 import { nameList } from "../../operations/name-list.js";
 import { timestampText } from "../render/time-ago.js";
 import { problemLines } from "./wait.js";
-
-const DAY_MS = 86_400_000;
 
 /** One service of one route. */
 export interface RouteRow {
@@ -67,8 +65,7 @@ export function certificateText({ route, certificate }: RouteRow, nowMs: number)
   if (!certificate.notAfter) return `${source}, ${certificate.problem ? "missing" : "pending"}`;
   const leftMs = timestampMs(certificate.notAfter) - nowMs;
   if (leftMs <= 0) return `${source}, expired`;
-  // Weeks and months are too coarse for a lifetime of 90 days.
-  return `${source}, ${leftMs >= 2 * DAY_MS ? `${Math.floor(leftMs / DAY_MS)} days` : humanDuration(leftMs)}`;
+  return `${source}, ${lifetimeText(leftMs)}`;
 }
 
 export function routeJson({ route, backend, weight, name, rules, certificate }: RouteRow): Record<string, unknown> {

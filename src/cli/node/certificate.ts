@@ -2,7 +2,7 @@
 import { X509Certificate } from "node:crypto";
 import type { Cluster, Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { IssuanceStatus_State as Issuance } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { humanDuration } from "../../api/time.js";
+import { lifetimeText } from "../../api/time.js";
 import { attempt } from "../../async/attempt.js";
 import { desiredRoot, isRotating } from "../swarm/root-certificate.js";
 import { hasIssuer } from "../swarm/rotation.js";
@@ -18,8 +18,6 @@ export interface NodeCertificateView {
   readonly text: string;
 }
 
-const DAY_MS = 86_400_000;
-
 /** Returns a function that describes a node's certificate. @param cluster tells whether nodes are to have certificates of another root */
 export function nodeCertificates(cluster: Cluster | undefined, nowMs: number): (node: Node) => NodeCertificateView {
   const newRootKey = isRotating(cluster) ? desiredRoot(cluster).publicKey : undefined;
@@ -31,7 +29,7 @@ export function nodeCertificates(cluster: Cluster | undefined, nowMs: number): (
     if (expiresMs === undefined)
       return { expiresMs, state: rotating ? "rotating" : "", text: rotating ? "rotating" : "" };
     const leftMs = expiresMs - nowMs;
-    const left = leftMs <= 0 ? "expired" : `in ${remaining(leftMs)}`;
+    const left = leftMs <= 0 ? "expired" : `in ${lifetimeText(leftMs)}`;
     return {
       expiresMs,
       state: leftMs <= 0 ? "expired" : rotating ? "rotating" : "ready",
@@ -43,9 +41,4 @@ export function nodeCertificates(cluster: Cluster | undefined, nowMs: number): (
 function expiryOf({ certificate }: Node): number | undefined {
   if (!certificate || certificate.certificate.length === 0) return undefined;
   return attempt(() => Date.parse(new X509Certificate(certificate.certificate).validTo));
-}
-
-/** Formats a remaining lifetime, in days while there are two or more, since lifetimes are set in days. */
-function remaining(spanMs: number): string {
-  return spanMs >= 2 * DAY_MS ? `${Math.floor(spanMs / DAY_MS)} days` : humanDuration(spanMs);
 }

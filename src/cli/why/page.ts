@@ -13,21 +13,25 @@ import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot
 import { causeLines, firstSentence, furtherLines, NEXT } from "../render/cause.js";
 import { commandLines, indented, wrapped } from "../render/paragraphs.js";
 import { capital } from "../render/words.js";
-import { excerptLines, loggedProblem, logSections } from "./logs.js";
+import { besideLogs, excerptLines, loggedProblem, logSections, type ProblemLogs } from "./logs.js";
 import { span } from "./span.js";
 
 /** The page of a healthy object shows only this many events. */
 const HEALTHY_EVENTS = 3;
+const NO_LOGS: ProblemLogs = { logs: undefined };
 const PREPOSITIONS: Partial<Record<Subject["kind"], string>> = { node: "on", service: "in", stack: "in" };
 
 export function explanationPage(explanation: Explanation, nowMs: number): string {
-  const { subject, verdict, summary, problems, findings, history, unanswered, command } = explanation;
+  const { subject, verdict, summary, problems, findings, history, unanswered } = explanation;
+  const logged = loggedProblem(explanation);
+  const command = logged && logged === problems[0] ? besideLogs(logged, explanation).command : explanation.command;
+  const title = { subject, summary, command };
   const hasFailed = subject.kind === "stack" && findings.some(({ isWrong }) => isWrong);
   const known = calmText(unanswered, hasFailed ? "Nothing else" : "Nothing");
   const calm = { ok: ` ${known}.`, changing: ` ${known}; a change is under way.`, warning: "", error: "" }[verdict];
   return page([
     wrapped(`${capital(subject.kind)} ${subject.name}: ${summary}.${calm}`),
-    ...problems.map((problem) => problemLines(problem, explanation, nowMs)),
+    ...problems.map((problem) => problemLines(problem, problem === logged ? explanation : NO_LOGS, nowMs, title)),
     section(
       problems.length > 0 ? "What the cluster knows" : "",
       columns(findings.map(({ source, text }, at) => [findings[at - 1]?.source === source ? "" : source, text])),
@@ -39,7 +43,16 @@ export function explanationPage(explanation: Explanation, nowMs: number): string
   ]);
 }
 
-export function clusterPage(snapshot: ClusterSnapshot, problems: readonly WordedProblem[], nowMs: number): string {
+/** @param logs of the tasks that the problems are about */
+export function clusterPage(
+  snapshot: ClusterSnapshot,
+  problems: readonly WordedProblem[],
+  nowMs: number,
+  logs: readonly TaskOutput[] = [],
+): string {
+  const logsOf = ({ taskId, pastTaskId }: WordedProblem): ProblemLogs => ({
+    logs: logs.find((one) => one.taskId === (taskId ?? pastTaskId)),
+  });
   const { services, nodes } = snapshot;
   const { state, all } = routesOf(snapshot);
   const routes = state === "on" ? `, ${counted(all.length, "route")}` : "";
@@ -47,7 +60,7 @@ export function clusterPage(snapshot: ClusterSnapshot, problems: readonly Worded
   const calm = `${calmText(unanswered)} with ${counted(services.size, "service")}${routes} and ${counted(nodes.size, "node")}.`;
   return page([
     problems.length === 0 ? wrapped(calm) : [],
-    ...problems.map((problem) => problemLines(problem, undefined, nowMs)),
+    ...problems.map((problem) => problemLines(problem, logsOf(problem), nowMs)),
     seenLines(snapshot),
     ...clusterRefusalLines(snapshot).map((line) => wrapped(line)),
     unansweredLines(unanswered),
@@ -70,7 +83,13 @@ function unansweredLines(unanswered: readonly Unanswered[]): readonly string[] {
 }
 
 /** @param explanation the page that the problem is on, whose title need not be repeated */
-function problemLines(problem: WordedProblem, explanation: Explanation | undefined, nowMs: number): readonly string[] {
+function problemLines(
+  found: WordedProblem,
+  logs: ProblemLogs,
+  nowMs: number,
+  explanation?: Pick<Explanation, "subject" | "summary" | "command">,
+): readonly string[] {
+  const problem = besideLogs(found, logs);
   const { severity, subject, summary, sinceMs, command, silence } = problem;
   const isOwn = subject.kind === "cluster" || explanation?.subject.id === subject.id;
   const where = isOwn ? "" : ` ${PREPOSITIONS[subject.kind] ?? "about"} ${subject.kind} ${subject.name}`;
@@ -80,10 +99,10 @@ function problemLines(problem: WordedProblem, explanation: Explanation | undefin
     ...(isOwn && summary === explanation?.summary
       ? [...wrapped(`${label}: ${firstSentence(cause)}`), ...furtherLines(cause, "  ")]
       : [...wrapped(`${label}: ${summary}`), ...causeLines(cause)]),
-    ...(explanation && problem === loggedProblem(explanation) ? excerptLines(explanation, nowMs) : []),
+    ...excerptLines(logs, nowMs),
     ...(sinceMs === undefined ? [] : [`  Since: ${span(sinceMs, nowMs)} ago`]),
     ...(silence ? indented(`until ${utcText(silence.untilMs)}: ${silence.reason}`, "  Silenced ") : []),
-    ...(explanation?.command === command ? [] : commandLines(command, NEXT)),
+    ...(command === "" || explanation?.command === command ? [] : commandLines(command, NEXT)),
   ];
 }
 

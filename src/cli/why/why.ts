@@ -3,7 +3,7 @@
 import { namesHeld } from "../../diagnosis/cluster/recovery-holds.js";
 import { refusedCallProblems } from "../../diagnosis/connections/problems.js";
 import { surveyRefusals } from "../../diagnosis/connections/survey.js";
-import { explain } from "../../diagnosis/explain/explain.js";
+import { endedTaskLogs, explain } from "../../diagnosis/explain/explain.js";
 import type { Target } from "../../diagnosis/explain/explanation.js";
 import { AmbiguousKindError, findTarget, stackTarget, TARGET_KINDS } from "../../diagnosis/explain/find-target.js";
 import { findProblems } from "../../diagnosis/find-problems.js";
@@ -43,7 +43,10 @@ const why: Action = async (invocation) => {
       printJson(invocation, problems.map(problemJson));
       const gaps = gapsOf(snapshot, nowMs).map(({ source, reason }) => `${source} not checked: ${reason}`);
       printWarnings(terminal, gaps);
-    } else terminal.write(clusterPage(snapshot, problems, nowMs));
+    } else {
+      const logs = await endedTaskLogs(connection, snapshot, problems, settings.waitTimeoutMs);
+      terminal.write(clusterPage(snapshot, problems, nowMs, logs));
+    }
     return;
   }
   const target = stackTarget(snapshot, argument, kind) ?? (await resolveTarget(connection, snapshot, argument, kind));

@@ -26,6 +26,7 @@ import { LISTEN_MS, type Survey, surveyConnections } from "../connections/survey
 import { isDown } from "../facts.js";
 import { type DriftSurvey, surveyDrift, withDrift } from "../network/drift-problems.js";
 import { withSilences } from "../notifying/silenced.js";
+import type { Problem } from "../problem.js";
 import { gapsOf } from "../unanswered-sources.js";
 import { hostOf, readable, shownTaskName } from "../wording.js";
 import { describe } from "./describe.js";
@@ -36,6 +37,7 @@ import {
   type PastEvent,
   type SourceFinding,
   type Target,
+  type TaskOutput,
   type Unanswered,
   wordedFinding,
 } from "./explanation.js";
@@ -48,6 +50,8 @@ const EVENTS = 6;
 const EVENTS_COMPARED = 200;
 /** The limit on the nodes with drift that a page names. */
 const MAX_DRIFTED_NODES = 3;
+/** The limit on the logs that are read for the problems of the cluster. */
+const MAX_LOGS = 10;
 
 /**
  * Explains a service, a task, a node or a host name. A source that fails or is late is named in the result.
@@ -101,6 +105,21 @@ export async function explain(
     unanswered,
     command: sorted[0]?.command ?? "",
   };
+}
+
+/** Reads the logs of the ended tasks that some problems are about. A log that cannot be read in time is left out. */
+export async function endedTaskLogs(
+  connection: Connection,
+  snapshot: ClusterSnapshot,
+  problems: readonly Problem[],
+  limitMs = DEFAULT_LIMIT_MS,
+): Promise<readonly TaskOutput[]> {
+  const tasks = problems.flatMap(({ taskId, pastTaskId }) => snapshot.tasks.get(taskId ?? pastTaskId ?? "") ?? []);
+  const ended = snapshot.leaderless ? [] : [...new Set(tasks)].filter(hasEnded).slice(0, MAX_LOGS);
+  const logs = await Promise.all(
+    ended.map((task) => ask("logs", connection, limitMs, (c) => taskOutput(c, snapshot, task))),
+  );
+  return logs.flatMap(({ answer }) => answer ?? []);
 }
 
 /** Returns the services whose connections belong on the page of an object, after the jobs of their pre-start steps. */

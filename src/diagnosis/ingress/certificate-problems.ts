@@ -1,13 +1,22 @@
 /** Finds the host names whose HTTPS certificates are missing, not renewed or about to expire. This module is pure. */
 import { CertificateCause, type CertificateStatus } from "../../api/generated/tswarm/v1/ingress.js";
-import { humanDuration, timestampMs } from "../../api/time.js";
+import { humanDuration, lifetimeText, timestampMs } from "../../api/time.js";
 import { groupBy } from "../../async/get-or-add.js";
+import { directoryOf, isLetsEncrypt, isPublicName } from "../../model/ingress/acme-directory.js";
 import { certificateState, expiresSoon, secretOf } from "../../model/ingress/host-certificate.js";
 import { quote } from "../../model/text/shell-quote.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
 import { updateService } from "../next-step.js";
-import { distinctSubjects, type Problem } from "../problem.js";
-import { joinProblems, LIST_INGRESS, MAX_ALIKE, namedSubject, readable, serviceSubject } from "../wording.js";
+import { distinctSubjects, type NextStep, type Problem } from "../problem.js";
+import {
+  ENABLE_INGRESS,
+  INSPECT_INGRESS,
+  joinProblems,
+  MAX_ALIKE,
+  namedSubject,
+  readable,
+  serviceSubject,
+} from "../wording.js";
 import { routesOf, servicesOf } from "./routes.js";
 
 export interface CertificateFault {
@@ -28,17 +37,18 @@ export function certificateFault(
   const isDue = state === "expired" || (state === "valid" && secret !== undefined && expiresSoon(certificate, nowMs));
   if (!problem && !isDue) return undefined;
   const services = servicesOf(routesOf(snapshot).byHost.get(host) ?? []).map(serviceSubject);
-  const left = humanDuration(timestampMs(notAfter) - nowMs);
+  const left = lifetimeText(timestampMs(notAfter) - nowMs);
   const summaries = {
     missing: "it has no certificate",
     expired: "its certificate has expired",
     valid: `its certificate ${problem ? "is not renewed, and " : ""}expires in ${left}`,
   };
-  const replace = updateService(services[0]?.name ?? "SERVICE", "--http-certificate", "secret:NEW");
+  const service = services[0]?.name ?? "SERVICE";
+  const replace = updateService(service, "--http-certificate", "secret:NEW");
   const help = problem
-    ? { cause: readable(snapshot, causeText(certificate, nowMs)), command: commandOf(problem.cause, host) }
+    ? { cause: readable(snapshot, causeText(certificate, nowMs)), command: commandOf(snapshot, certificate, service) }
     : secret === undefined
-      ? { cause: "the leader is obtaining a new certificate", command: LIST_INGRESS }
+      ? { cause: "the leader is obtaining a new certificate", command: "" }
       : {
           cause: `the certificate comes from secret ${secret}, and is not renewed automatically; put a new certificate in a secret`,
           command: replace,
@@ -65,8 +75,16 @@ function causeText({ problem, nextAttempt }: CertificateStatus, nowMs: number): 
   return [problem?.text, problem?.remedy, next].filter(Boolean).join("; ");
 }
 
-function commandOf(cause: CertificateCause, host: string): string {
-  switch (cause) {
+/** @returns an empty command where only waiting helps, or where the remedy in the cause is none of tsctl's */
+function commandOf(
+  { ingress }: ClusterSnapshot,
+  { host, source, problem }: CertificateStatus,
+  service: string,
+): NextStep {
+  const settings = ingress?.settings;
+  if (!settings) return "";
+  const directory = directoryOf(settings);
+  switch (problem?.cause) {
     case CertificateCause.CERTIFICATE_NO_ADDRESS:
     case CertificateCause.CERTIFICATE_POINTS_ELSEWHERE:
       return `getent ahosts ${quote(host)}`;
@@ -74,8 +92,18 @@ function commandOf(cause: CertificateCause, host: string): string {
       return `curl --head ${quote(`http://${host}/`)}`;
     case CertificateCause.CERTIFICATE_BAD_SECRET:
       return "tsctl secret ls";
+    case CertificateCause.CERTIFICATE_NO_PROXY:
+      return INSPECT_INGRESS;
+    case CertificateCause.CERTIFICATE_CA_UNREACHABLE:
+      return `curl ${quote(directory)}`;
+    case CertificateCause.CERTIFICATE_REFUSED:
+      return isLetsEncrypt(directory) && !isPublicName(host)
+        ? updateService(service, "--http-certificate", "private")
+        : "";
+    case CertificateCause.CERTIFICATE_OTHER:
+      return source === "acme" && settings.email === "" ? ENABLE_INGRESS : "";
     default:
-      return LIST_INGRESS;
+      return "";
   }
 }
 

@@ -2,7 +2,7 @@
 
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { CertificateStatus } from "../../api/generated/tswarm/v1/ingress.js";
-import { humanDuration, timestampMs } from "../../api/time.js";
+import { lifetimeText, timestampMs } from "../../api/time.js";
 import { say } from "../../model/findings/finding.js";
 import { certificateState, secretOf } from "../../model/ingress/host-certificate.js";
 import { serviceRouting } from "../../model/ingress/http-routes.js";
@@ -77,10 +77,10 @@ function certificateText(certificate: CertificateStatus, nowMs: number): string 
   const secret = secretOf(certificate);
   const from = secret === undefined ? `issued by ${issuer}` : `from secret ${secret}`;
   const leftMs = timestampMs(notAfter) - nowMs;
-  if (state === "expired") return `${from}, expired ${humanDuration(-leftMs)} ago`;
+  if (state === "expired") return `${from}, expired ${lifetimeText(-leftMs)} ago`;
   const waitMs = timestampMs(nextAttempt) - nowMs;
-  const renewal = waitMs > 0 ? `, to be renewed in ${humanDuration(waitMs)}` : ", being renewed";
-  return `${from}, expires in ${humanDuration(leftMs)}${nextAttempt && !problem ? renewal : ""}`;
+  const renewal = waitMs > 0 ? `, to be renewed in ${lifetimeText(waitMs)}` : ", being renewed";
+  return `${from}, expires in ${lifetimeText(leftMs)}${nextAttempt && !problem ? renewal : ""}`;
 }
 
 function proxyFindings(snapshot: ClusterSnapshot): readonly SourceFinding[] {

@@ -5,9 +5,9 @@ import { usesAcme } from "../../model/ingress/http-routes.js";
 import { nameList } from "../../operations/name-list.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
 import { isDown } from "../facts.js";
-import { servingProxies } from "../nodes/node-problems.js";
+import { agentCommand, servingProxies } from "../nodes/node-problems.js";
 import type { Problem } from "../problem.js";
-import { CLUSTER, ENABLE_INGRESS, LIST_INGRESS, readable, serviceSubject, tsctl } from "../wording.js";
+import { CLUSTER, ENABLE_INGRESS, readable, serviceSubject, tsctl } from "../wording.js";
 import { certificateProblems } from "./certificate-problems.js";
 import { redirectLoops } from "./redirect-loops.js";
 import { refusedSenders } from "./refused-senders.js";
@@ -45,10 +45,14 @@ export function ingressProblems(
   if ([...proxies.keys()].some((id) => !isDown(snapshot.nodes.get(id))))
     return [...refusedSenders(snapshot, routes), ...ofCertificates, ...redirectLoops(snapshot, routes)];
   const constraints = snapshot.ingress?.settings?.constraints.join(", ") ?? "";
+  const [first] = [...proxies.keys()].flatMap((id) => snapshot.nodes.get(id) ?? []);
   const why =
     proxies.size === 0
       ? { cause: readable(snapshot, `no node satisfies its constraints: ${constraints}`), command: tsctl("node ls") }
-      : { cause: "every node that should run the HTTPS proxy is down", command: LIST_INGRESS };
+      : {
+          cause: "every node that should run the HTTPS proxy is down",
+          command: first ? agentCommand(first) : tsctl("node ls"),
+        };
   const summary = "the HTTPS proxy is enabled, but no node runs it";
   return [
     {

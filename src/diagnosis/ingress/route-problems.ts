@@ -22,7 +22,7 @@ import { scaleService, setRoute, updateService } from "../next-step.js";
 import type { Problem } from "../problem.js";
 import { matchingNodes } from "../services/placement-causes.js";
 import type { ServiceDiagnosis } from "../services/service-problems.js";
-import { LIST_INGRESS, readable, serviceSubject, tsctl } from "../wording.js";
+import { readable, serviceSubject, tsctl } from "../wording.js";
 import { bypassedRoutes, closedRoutes, lostMiddlewares, type RouteFault, withoutLogin } from "./access-problems.js";
 import { answersOf, mayBeStarting } from "./check-answers.js";
 import { doubtfulAnswers } from "./check-problems.js";
@@ -136,7 +136,7 @@ function unmetClaims({ snapshot, service }: ServiceCase, own: readonly HttpRoute
         ? "none of its routes is served"
         : "some of the routes in its labels are not served, or are served differently than the labels say",
     cause: `${readable(snapshot, first.text)}${more.length > 0 ? ` (and ${more.length} more)` : ""}${remedy}`,
-    command: LIST_INGRESS,
+    command: tsctl("service inspect --pretty", serviceName(service)),
   };
 }
 

@@ -28,7 +28,7 @@ import { AT_RISK, quorumOf } from "../cluster/quorum-problems.js";
 import { engineProblem, isDown, nodeLabel } from "../facts.js";
 import { routesOf, servicesOf } from "../ingress/routes.js";
 import type { KindAfter, Problem, Subject } from "../problem.js";
-import { LIST_INGRESS, nodeArgument, nodeSubject, onHost, readable, serviceSubject, tsctl } from "../wording.js";
+import { INSPECT_INGRESS, nodeArgument, nodeSubject, onHost, readable, serviceSubject, tsctl } from "../wording.js";
 import { cutOffCause } from "./cut-off-by-mtu.js";
 import { expiryNote } from "./expired-nodes.js";
 import { handshakeCause } from "./failed-handshakes.js";
@@ -129,7 +129,8 @@ export function nodeDiagnosis(snapshot: ClusterSnapshot, nowMs: number): (node: 
     if (proxy?.problem) {
       const outage = hasProxy ? {} : ({ severity: "error", affected: servicesOf(routes).map(serviceSubject) } as const);
       const remedy = needsUpgrade(proxy) ? "apt install ./tswarm_NEWER.deb" : "tsctl doctor";
-      const command = hasFeature(node.description, "http-routes") ? onHost(node, remedy) : LIST_INGRESS;
+      const withoutProxy = isDockerNode(node.description) ? INSPECT_INGRESS : tsctl("upgrade");
+      const command = hasFeature(node.description, "http-routes") ? onHost(node, remedy) : withoutProxy;
       add("proxy", "its HTTPS proxy does not serve the current routes", proxy.problem, command, outage);
     }
     const { kind, text } = readNodeNotes(node.status);

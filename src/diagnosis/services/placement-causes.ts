@@ -23,7 +23,7 @@ import { type Cause, engineProblem, isDown, isOpen, nodeLabel, type ServiceCase 
 import { scaleService, updateService } from "../next-step.js";
 import { lostHostAdvice } from "../nodes/lost-host.js";
 import { agentCommand } from "../nodes/node-problems.js";
-import { hostOf, LIST_INGRESS, nodeArgument, onHost, readable, tsctl } from "../wording.js";
+import { hostOf, INSPECT_INGRESS, nodeArgument, onHost, readable, tsctl } from "../wording.js";
 
 const NO_OTHER_NODE = "has no other node to run on";
 const MIB = 2 ** 20;
@@ -123,7 +123,7 @@ function refusalCause(serviceCase: ServiceCase, task: Task, usable: readonly Nod
       "it publishes port 80 or 443 in host mode, which the HTTPS proxy uses on every node that may run the service";
     return {
       text: `${text}; give the service a route instead, or use constraints to keep it off the nodes of the HTTPS proxy`,
-      command: LIST_INGRESS,
+      command: INSPECT_INGRESS,
     };
   }
   if (filters.has("platform")) {

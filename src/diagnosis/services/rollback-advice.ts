@@ -15,12 +15,26 @@ import { isPaused } from "../../model/updates/last-converged.js";
 import { hasRunWell } from "../../model/updates/ran-well.js";
 import { hasRecentUpdate } from "../../model/updates/recent-update.js";
 import { createdMs, serviceName } from "../../operations/objects.js";
-import { type ServiceCase, wantedTasksOf } from "../facts.js";
+import { type ServiceCase, type ServiceProblem, wantedTasksOf } from "../facts.js";
 import type { TaskResult } from "../ingress/check-answers.js";
-import type { NextStep } from "../problem.js";
+import { verbOf } from "../next-step.js";
+import type { NextStep, ProblemKind } from "../problem.js";
 
 /** For this long after an update the proxies' counts may still be of the old tasks, or of the moment in which none ran. */
 const COUNTS_LAG_MS = 15_000;
+
+const HOLD_UP: readonly ProblemKind[] = ["update-stalled", "tasks-unplaced", "tasks-unallocated", "tasks-stuck"];
+
+/** Offers the rollback of an update that is paused or stuck, where the problem's command would repair the new version. */
+export function withRollBack(serviceCase: ServiceCase, one: ServiceProblem): ServiceProblem {
+  const { service } = serviceCase;
+  const { problem, blames } = one;
+  const isOpen = isPaused(service) || service.updateStatus?.state === UpdateState.UPDATING;
+  // A route check has a rule of its own, and the earlier version would suffer from a node or a network just as much.
+  const isOffered = isOpen && HOLD_UP.includes(problem.kind) && !problem.failedCheck && !blames;
+  if (!isOffered || verbOf(problem.command) === "rollback") return one;
+  return { ...one, problem: { ...problem, rollBack: rollBackCommand(serviceCase) } };
+}
 
 /** Returns the command that undoes an update of which no task has ever run well; otherwise undefined. */
 export function rollBackCommand(serviceCase: ServiceCase): NextStep | undefined {

@@ -31,7 +31,7 @@ import { exitedCause, failureCause, givenUpCause, silentPortCause, stuckCause } 
 import { constraintCause, matchingNodes, placementCause } from "./placement-causes.js";
 import { primaryProblem, takesTraffic, unhealthyCause } from "./readiness-problems.js";
 import { withRepeatedFailures } from "./repeated-failures.js";
-import { rollBackCommand } from "./rollback-advice.js";
+import { rollBackCommand, withRollBack } from "./rollback-advice.js";
 import { scheduleProblems, scheduleSummary } from "./schedule-problems.js";
 import { isFailure, type Slot, type Symptom, surveySlots } from "./slots.js";
 import { allocationCause, heldCause } from "./waiting-causes.js";
@@ -83,11 +83,12 @@ export function diagnoseService(serviceCase: ServiceCase, only?: Task): ServiceD
     mayFinish(service.spec) &&
     slots.length > 0 &&
     slots.every(({ state, tasks }) => state === "done" && isSameTask(tasks[0]!.spec, service.spec?.task));
+  const ofUpdate = withUpdate(serviceCase, ofSlots, counts).map((one) => withRollBack(serviceCase, one));
   return {
     ...counts,
     slots,
     problems: [
-      ...(isFinished ? [] : withRepeatedFailures(serviceCase, withUpdate(serviceCase, ofSlots, counts), counts)),
+      ...(isFinished ? [] : withRepeatedFailures(serviceCase, ofUpdate, counts)),
       ...(ofPrimary ? [{ problem: ofPrimary }] : []),
       ...ofSchedule(serviceCase),
     ],

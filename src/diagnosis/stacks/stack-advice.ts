@@ -12,7 +12,7 @@ import { IMAGE_VOLUME_LABEL } from "../../model/volumes/image-volumes.js";
 import { serviceName } from "../../operations/objects.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
 import { commandLine } from "../next-step.js";
-import type { Problem, ServiceCommand, WordedProblem } from "../problem.js";
+import type { NextStep, Problem, ServiceCommand, WordedProblem } from "../problem.js";
 import { deployCommand, rollbackCommand, wayBackNotes, wayBackOf } from "./stacks.js";
 
 interface StackAdvice {
@@ -54,12 +54,23 @@ const COMPOSE_KEYS: Readonly<Record<string, string>> = {
 /** A problem whose command is already written stays as it is. */
 export function withCommands(snapshot: ClusterSnapshot, problems: readonly Problem[]): readonly WordedProblem[] {
   const stacks = new Map([...snapshot.services.values()].map((service) => [serviceName(service), stackOf(service)]));
-  return problems.map((problem) => {
-    const step = problem.command;
-    const stack = typeof step !== "string" && stacks.get(step.service);
-    const { notes = [], command = commandLine(step) } = stack ? stackAdvice(snapshot, stack, step) : {};
+  const stackFor = (step: NextStep): string | undefined =>
+    typeof step === "string" ? undefined : stacks.get(step.service);
+  const advise = (step: NextStep): Required<StackAdvice> => {
+    const stack = stackFor(step);
+    const advice = stack && typeof step !== "string" ? stackAdvice(snapshot, stack, step) : {};
+    return { notes: advice.notes ?? [], command: advice.command ?? commandLine(step) };
+  };
+  const rollBackNotes = (step: NextStep): readonly string[] => {
+    const wayBack = wayBackOf(snapshot, stackFor(step) ?? "");
+    const offer = wayBack?.refusal ? [] : [`to return to the previous version, run "${advise(step).command}"`];
+    return [...wayBackNotes(wayBack), ...offer];
+  };
+  return problems.map(({ rollBack, ...problem }) => {
+    const { notes, command } = advise(problem.command);
     const parts = problem.parts?.map((part) => ({ ...part, command: commandLine(part.command) }));
-    return { ...problem, cause: [problem.cause, ...notes].join("; "), command, parts };
+    const cause = [problem.cause, ...notes, ...(rollBack ? rollBackNotes(rollBack) : [])].join("; ");
+    return { ...problem, cause, command, parts };
   });
 }
 

@@ -5,6 +5,11 @@ const FRAME =
   /^\s+(?:at |from \S+:\d|File ".*", line \d|\.\.\. \d+ (?:more|common)|\/\S+:\d+)|^\s*#\d+ |^\s*[\^~]+\s*$/;
 const ERROR = /error|exception|fatal|panic|traceback/i;
 
+/** Returns the line of an excerpt that says most: the last error, or else the last line. */
+export function mainLine(excerpt: readonly string[]): string | undefined {
+  return excerpt.findLast((line) => ERROR.test(line)) ?? excerpt.at(-1);
+}
+
 /**
  * Returns the last lines without the frames of stack traces, which would push the error's own message out. If the last
  * such message is still before them, it comes first.

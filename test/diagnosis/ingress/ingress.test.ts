@@ -167,6 +167,24 @@ test("the pages of a host and of its service have the cause that the cluster's l
   t.deepEqual(ofHost(contested).problems.map(problemLine), lines(contested));
 });
 
+const COMMANDS: readonly (readonly [Cause, command: string])[] = [
+  [Cause.CERTIFICATE_REFUSED, "tsctl service update --http-certificate private web"],
+  [Cause.CERTIFICATE_OTHER, "tsctl ingress enable --email ADDRESS"],
+  [Cause.CERTIFICATE_CA_UNREACHABLE, "curl https://acme-v02.api.letsencrypt.org/directory"],
+  [Cause.CERTIFICATE_NO_PROXY, "tsctl ingress inspect --pretty"],
+  [Cause.CERTIFICATE_RATE_LIMITED, ""],
+];
+
+for (const [cause, command] of COMMANDS) {
+  test(`the page of a host has the command for ${Cause[cause]}`, (t) => {
+    t.like(ofHost(having(certificate(undefined, { problem: { cause, text: "none" } }))).problems, [{ command }]);
+  });
+}
+
+test("the time that a certificate has left is in days, as in the list of routes", (t) => {
+  t.regex(JSON.stringify(ofHost(having(certificate(89))).findings), /expires in 89 days/);
+});
+
 test("an order that is under way is a change", (t) => {
   t.like(ofHost(having(certificate(undefined))), { isChanging: true, problems: [] });
   t.like(ofHost(serving([WEB])), { isChanging: false, summary: "routed to web, with 1 active task" });

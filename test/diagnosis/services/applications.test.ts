@@ -94,6 +94,11 @@ function crashing(
   return { services: [web, db, cache], tasks: [...restarting(web, EXIT).map(change), ...ofDb(db), task(cache)] };
 }
 
+function unplaced(state: UpdateState): ClusterObjects {
+  const web = updated(service("web", { placement: { constraints: ["node.labels.disk==ssd"] } }), state);
+  return { services: [web], tasks: [task(web, { state: State.PENDING, err: NO_NODE })] };
+}
+
 function failingRequests(wellSecondsAgo: number | undefined, errorsNow: number, created = 305): ClusterObjects {
   const web = updated(routed("web"));
   const objects = serving([web], { tasks: [task(web, { created })], lastMinute: [100, 60], errorsNow });
@@ -106,6 +111,7 @@ const ROUTED = service("web", ON_FAILURE, { spec: { annotations: routed("web").s
 const PAUSED = updated(service("web"), UpdateState.PAUSED);
 const DB_URL = ["DATABASE_URL=postgres://cache:secret@db:5432/cache"];
 const DENIED = "web.1: cannot kill container: permission denied";
+const NO_NODE = "no suitable node (scheduling constraints not satisfied on 1 node)";
 const same = (one: Task) => one;
 
 const CASES: Readonly<Record<string, readonly [ClusterObjects, RegExp]>> = {
@@ -180,6 +186,12 @@ const CASES: Readonly<Record<string, readonly [ClusterObjects, RegExp]>> = {
     crashing(DB_URL, same, (db) => restarting(db, EXIT)),
     /\nerror db .* logs --tail 50 db\nerror web .* connects to db, which has a problem too \| tsctl why db$/,
   ],
+  "an update is stuck without a node": [
+    unplaced(UpdateState.UPDATING),
+    /version, run "tsctl service rollback web" \| /,
+  ],
+  "an update is paused without a node": [unplaced(UpdateState.PAUSED), /version, run "tsctl service rollback web" \| /],
+  "a rollback is paused without a node": [unplaced(UpdateState.ROLLBACK_PAUSED), /^(?!.*service rollback).*disk/s],
   "the version of a paused update runs well": [
     { services: [PAUSED], tasks: [task(PAUSED)] },
     /\| tsctl service update --force web$/,

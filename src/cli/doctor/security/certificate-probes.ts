@@ -1,7 +1,7 @@
 /** Checks the node's two certificates: who can read their keys, and how long they are valid. */
 import { X509Certificate } from "node:crypto";
 import { dirname, join } from "node:path";
-import { humanDuration } from "../../../api/time.js";
+import { lifetimeText } from "../../../api/time.js";
 import { readIfExists } from "../../../host/missing-file.js";
 import type { SecurityProbeContext } from "./context.js";
 import { listed, octal, openTo, statOf } from "./files.js";
@@ -104,9 +104,9 @@ function expiryIn(folder: string | undefined, nowMs: number): SecurityFinding | 
 export function judgeValidity(notBeforeMs: number, notAfterMs: number, nowMs: number): SecurityFinding {
   const lifetimeMs = notAfterMs - notBeforeMs;
   if (!(lifetimeMs > 0)) return unknown("its dates cannot be read");
-  if (nowMs >= notAfterMs) return fail(`it expired ${humanDuration(nowMs - notAfterMs)} ago`);
+  if (nowMs >= notAfterMs) return fail(`it expired ${lifetimeText(nowMs - notAfterMs)} ago`);
   if (nowMs < notBeforeMs) return fail(`it is not valid before ${new Date(notBeforeMs).toISOString()}`);
   const passed = (nowMs - notBeforeMs) / lifetimeMs;
-  const text = `expires in ${humanDuration(notAfterMs - nowMs)}, ${Math.floor(passed * 100)} % of its lifetime used`;
+  const text = `expires in ${lifetimeText(notAfterMs - nowMs)}, ${Math.floor(passed * 100)} % of its lifetime used`;
   return passed > RENEWED_BY + RENEWAL_GRACE ? warn(`${text}; it should have been renewed`) : pass(text);
 }

@@ -130,7 +130,11 @@ function detailsOf(entry: Entry): string {
   const { status, summary, cause, since, until, repeated } = entry;
   const start = utcText(Date.parse(since));
   if (status === "firing")
-    return [...(repeated ? [`It began at ${start}.`] : []), ...causeLines(cause), nextStep(entry)].join("\n");
+    return [
+      ...(repeated ? [`It began at ${start}.`] : []),
+      ...causeLines(cause),
+      ...(entry.command ? [nextStep(entry)] : []),
+    ].join("\n");
   if (until === undefined) return `It began at ${start}.`;
   return `The problem lasted ${humanDuration(Date.parse(until) - Date.parse(since))}, from ${start}.\nIt was: ${summary}`;
 }
