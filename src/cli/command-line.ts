@@ -17,6 +17,7 @@ import {
 import { CommandError, DetailedError, ExitCode } from "./failure.js";
 import type { Action } from "./invocation.js";
 import { LocalConnections, sshSettings } from "./local-connections.js";
+import { missingFlagMessage } from "./missing-flag.js";
 import { printMessage } from "./render/message.js";
 import { readSettings, type Settings } from "./settings.js";
 import { pathOf } from "./short-help.js";
@@ -36,10 +37,11 @@ export async function runCommandLine(args: readonly string[], terminal: Terminal
   } catch (error) {
     return report(error, terminal);
   }
-  let usageMessage: MessageParts | undefined;
-  configure(program, terminal, (text) => {
+  let usageMessage: MessageParts | string | undefined;
+  configure(program, terminal, (text, command) => {
+    const rightForm = text.startsWith("too many arguments") ? missingFlagMessage(command, words) : undefined;
     // A simple mistake needs only one line.
-    usageMessage = { headline: text, details: [], hints: [] };
+    usageMessage = rightForm ?? { headline: text, details: [], hints: [] };
   });
   try {
     if (args.length === 0) program.outputHelp();
@@ -120,6 +122,13 @@ async function perform(
       throw (await import("./no-manager.js")).staleError(staleMs, terminal.now(), command.name() === "why");
     return result ?? ExitCode.success;
   } catch (error) {
+    if (hasConnected && error instanceof ClientError && !(error instanceof DetailedError)) {
+      const { namesIn, withMistakeAdvice } = await import("./mistake-advice.js");
+      error.message = await withMistakeAdvice(
+        error.message,
+        namesIn(() => connections.manager()),
+      );
+    }
     if (settings.socket.kind !== "tcp" || !settings.tls || !hasConnected) throw error;
     const { withRemoteAdvice } = await import("./context/remote-advice.js");
     throw withRemoteAdvice(error, settings, await connections.manager(), terminal.now());
@@ -148,7 +157,7 @@ async function withNames(command: Command, action: Action): Promise<Action> {
 }
 
 /** Sends commander's output to the terminal, and turns its errors into exceptions with one line. */
-function configure(command: Command, terminal: Terminal, onUsageError: (text: string) => void): void {
+function configure(command: Command, terminal: Terminal, onUsageError: (text: string, command: Command) => void): void {
   command.exitOverride().configureOutput({
     writeOut: (text) => terminal.write(text),
     writeErr: (text) => terminal.writeError(text),
@@ -160,7 +169,7 @@ function configure(command: Command, terminal: Terminal, onUsageError: (text: st
         .replace(/^error: /, "")
         .replace(/\.$/, "")
         .replace(/\s*\n\s*/g, " ");
-      onUsageError(`${line}; see ${pathOf(command)} --help`);
+      onUsageError(`${line}; see ${pathOf(command)} --help`, command);
     },
   });
   for (const child of command.commands) configure(child, terminal, onUsageError);

@@ -51,7 +51,7 @@ export async function inspectEach<T>(invocation: Invocation, inspection: Inspect
 
 /** Runs a function for each argument; one that fails is reported and does not stop the others. @returns whether one failed */
 export async function forEachArgument(
-  { args, terminal }: Invocation,
+  { args, terminal, connect }: Invocation,
   act: (argument: string) => Promise<void>,
 ): Promise<boolean> {
   if (args.length === 1) {
@@ -66,7 +66,8 @@ export async function forEachArgument(
       // When the daemon is unreachable, it is so for the other arguments too.
       if (!(error instanceof ClientError) || error.name === "UnreachableError") throw error;
       if (error instanceof CommandError && error.exitCode === ExitCode.interrupted) throw error;
-      printMessage(terminal, error.message);
+      const { namesIn, withMistakeAdvice } = await import("./mistake-advice.js");
+      printMessage(terminal, await withMistakeAdvice(error.message, namesIn(connect)));
       failed = true;
     }
   }

@@ -179,7 +179,7 @@ test("objects that exist are shown, and missing ones are reported", async (t) =>
   );
   t.is(status, 1);
   t.is(JSON.parse(stdout).length, 1);
-  t.is(stderr, "tsctl: no such node: host9\n");
+  t.is(stderr, "tsctl: no such node: host9\n  Did you mean host1 or host2?\n");
 });
 
 test("service create sends what was asked, with ids of networks, and waits", async (t) => {
@@ -455,13 +455,16 @@ test("service rebalance shows what moves, or why nothing does", async (t) => {
 test("scale checks every service before it changes the first", async (t) => {
   const { status, stderr } = await tsctl(t.context.peer, "service", "scale", "web=5", "nope=1");
   t.is(status, 1);
-  t.is(stderr, "tsctl: no such service: nope\n");
+  t.is(stderr, "tsctl: no such service: nope\n  To list the services:  tsctl service ls\n");
   t.deepEqual(t.context.peer.requests("updateService"), []);
 });
 
 test("rm removes what it finds and fails for the rest", async (t) => {
   const { status, stdout, stderr } = await tsctl(t.context.peer, "service", "rm", "nope", "web");
-  t.deepEqual([status, stdout, stderr], [1, "web\n", "tsctl: no such service: nope\n"]);
+  t.deepEqual(
+    [status, stdout, stderr],
+    [1, "web\n", "tsctl: no such service: nope\n  To list the services:  tsctl service ls\n"],
+  );
   t.deepEqual(
     t.context.peer.services.map(({ id: one }) => one),
     [id("sapi")],

@@ -196,7 +196,11 @@ test("the server's refusal is shown in its own words, on one line", async (t) =>
 
 test("an unknown network keeps a service from being made", async (t) => {
   const outcome = await tsctl(t.context.peer, "service", "create", "--name", "x", "--network", "no-such", "--", "true");
-  t.deepEqual(outcome, { status: 1, stdout: "", stderr: "tsctl: no such network: no-such\n" });
+  t.deepEqual(outcome, {
+    status: 1,
+    stdout: "",
+    stderr: "tsctl: no such network: no-such\n  To list the networks:  tsctl network ls\n",
+  });
   t.deepEqual(t.context.peer.requests("createService"), []);
 });
 

@@ -93,7 +93,11 @@ test("several nodes are changed at once", async (t) => {
     [2, 2],
   );
   const outcome = await tsctl(peer, "node", "update", "host1", "nope", "--availability", "active");
-  t.deepEqual(outcome, { status: 1, stdout: "host1\n", stderr: "tsctl: no such node: nope\n" });
+  t.deepEqual(outcome, {
+    status: 1,
+    stdout: "host1\n",
+    stderr: "tsctl: no such node: nope\n  To list the nodes:  tsctl node ls\n",
+  });
 });
 
 test("a rejected role change shows the cluster's error", async (t) => {

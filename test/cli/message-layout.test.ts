@@ -39,7 +39,7 @@ const LAYOUTS: Readonly<Record<string, readonly [message: string, ...lines: stri
     "nothing was changed: port 80 is in use; choose another",
     "tsctl: port 80 is in use",
     "  Choose another.",
-    "  No change was made.",
+    "  Nothing was changed.",
   ],
 };
 
@@ -50,6 +50,12 @@ for (const [title, [message, ...lines]] of Object.entries(LAYOUTS)) {
     t.is(oneLine(printed), `tsctl: ${message}\n`);
   });
 }
+
+test("that nothing was changed reads the same, wherever the message has it", (t) => {
+  const printed = messageText("h2 is not down; nothing was changed", PIPE);
+  t.is(printed, messageText("nothing was changed: h2 is not down", PIPE));
+  t.is(oneLine(printed), "tsctl: nothing was changed: h2 is not down\n");
+});
 
 test("on a narrow screen, words stay whole and a command can still be pasted", (t) => {
   const command = "tsctl volume move shop_data --to host2 --detach";

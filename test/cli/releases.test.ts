@@ -56,7 +56,10 @@ test("a rollback shows its plan, needs consent, returns all services, and is a r
   t.regex((await tsctl("stack rollback --yes shop")).stderr, /the stack shop has no earlier release/);
   t.regex((await tsctl("stack rollback --to 9 shop")).stderr, /the stack shop has no release 9/);
   for (const command of ["history", "rollback"])
-    t.like(await tsctl(`stack ${command} shoe`), { status: 1, stderr: "tsctl: no such stack: shoe\n" });
+    t.like(await tsctl(`stack ${command} shoe`), {
+      status: 1,
+      stderr: "tsctl: no such stack: shoe\n  Did you mean shop?\n",
+    });
 });
 
 test("a release has the commit and changes no service, and no change makes no release", async (t) => {

@@ -205,7 +205,10 @@ test("a command without a stack means the project, and a removal names the full 
   const restore = await tsctl("backup restore db-data");
   t.is(restore.status, 1);
   t.true(restore.stderr.includes(`${advice} db-data is shop_db-data.\n`), restore.stderr);
-  t.is((await tsctl("service rm nothing")).stderr, "tsctl: no such service: nothing\n");
+  t.is(
+    (await tsctl("service rm nothing")).stderr,
+    "tsctl: no such service: nothing\n  To list the services:  tsctl service ls\n",
+  );
 });
 
 test("with -p, a mistake in the files does not keep a project from being listed", async (t) => {

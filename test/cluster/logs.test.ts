@@ -148,7 +148,10 @@ test.serial(
       t.is(bySlot[0]!.taskId, task!.id);
 
       const nobody = await once("service", "logs", "nosuch");
-      t.deepEqual([nobody.status, nobody.stderr], [1, "tsctl: no such service or task: nosuch\n"]);
+      t.deepEqual(
+        [nobody.status, nobody.stderr],
+        [1, "tsctl: no such service or task: nosuch\n  To list the services:  tsctl service ls\n"],
+      );
 
       cluster.control(["update", "--dispatcher-heartbeat", `${heartbeatSeconds()}s`]);
       await cluster.stopDaemon("host3", "SIGKILL");

@@ -138,7 +138,7 @@ test.serial("one command brings back a project with a database, a folder and a s
   await cluster.until("the database is back", () => nodesOf("shop_db").length + nodesOf("shop_web").length === 2);
   await sql(t, "INSERT INTO orders VALUES (26)");
   await inTask(t, "shop_web", "echo later >/uploads/b");
-  t.regex(oneLine(await tsctl(t, 1, "node retire --restore --yes host2")), /host2 is not down; nothing was changed/);
+  t.regex(oneLine(await tsctl(t, 1, "node retire --restore --yes host2")), /nothing was changed: host2 is not down/);
 
   await cluster.stopDaemon("host2", "SIGKILL");
   await cluster.until("host2 is down", () => /host2 +Down/.test(cluster.control(["node", "ls"])));

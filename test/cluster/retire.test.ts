@@ -18,7 +18,7 @@ test("one command moves a manager's volume, demotes it, lets it leave and drops 
     await cluster.until("the row is written", () => control("exec db ls /mnt") === "rows\n");
     const rows = control("exec db cat /mnt/rows", "host2");
 
-    t.throws(() => control("node retire host3"), { message: /cannot run service db .*nothing was changed/ });
+    t.throws(() => control("node retire host3"), { message: /cannot run service db .*Nothing was changed/s });
     control("service update --constraint-rm node.hostname==host3 db");
     t.throws(() => control("node retire host3", "host3"), { message: /only through host3\s+Connect to another/ });
     control("node retire --dry-run host3");

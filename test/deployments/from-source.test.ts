@@ -87,7 +87,7 @@ slowTest("a build that fails changes nothing", async (t) => {
   await fails(
     t,
     "tsctl stack deploy --build -c broken.yaml shop",
-    /the build of worker failed, see above; nothing was changed$/,
+    /nothing was changed: the build of worker failed, see above$/,
   );
   t.deepEqual(await listed(), before);
 });

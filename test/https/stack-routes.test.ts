@@ -89,7 +89,7 @@ test("a stack brings its passwords and its login service, and a bad password fil
   t.is(first.status, 0, first.stderr);
   t.notRegex(first.stderr, /closed|not used/);
   const bad = await deployWith("ann:hunter2\n");
-  t.regex(oneLine(bad.stderr), /the passwords of shop_app: line 1 has a password in clear text.*; nothing was changed/);
+  t.regex(oneLine(bad.stderr), /nothing was changed: .*the passwords of shop_app: line 1 has a password in clear text/);
   t.deepEqual(state(), { unmet: [], files: [line("ann")] });
   t.is((await deployWith(line("bob"))).status, 0);
   t.deepEqual(state(), { unmet: [], files: [line("bob")] });

@@ -144,7 +144,10 @@ test.serial("check names what stands in the way, and holds keep a volume without
     await operator.tsctl("service rm sleeper");
     // The managers would not promote the host again.
     await operator.tsctl("ingress enable --detach --email a@example.com --acme-directory https://localhost/acme");
-    t.regex((await operator.tsctl("migrate back --yes")).all, /its HTTPS proxy is enabled[\s\S]*nothing was changed/);
+    t.regex(
+      (await operator.tsctl("migrate back --yes")).all,
+      /its HTTPS proxy is enabled[\s\S]*[Nn]othing was changed/,
+    );
     await operator.tsctl("ingress disable --detach");
     await move("back", "m");
     t.deepEqual(await holds(), ["db m false", "queue w false"]);

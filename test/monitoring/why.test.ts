@@ -47,7 +47,11 @@ test.serial("tsctl why names the cause of each fault, and its commands help", as
     t.regex(why("api"), /nothing listens on port 80\/tcp/);
     t.like(json("self").subject, { kind: "node", name: "host1" });
 
-    t.like(cluster.outcome(["why", "nobody"]), { status: 1, stderr: "tsctl: no such service, task or node: nobody\n" });
+    t.like(cluster.outcome(["why", "nobody"]), {
+      status: 1,
+      stderr:
+        "tsctl: no such service, task or node: nobody\n  To list the services:  tsctl service ls\n  To list the nodes:     tsctl node ls\n",
+    });
     t.is(cluster.outcome(["why", "--type", "volume", "db"]).status, 2);
     cluster.control(["service", "create", "--detach", "--name", "host1", "--replicas", "0", "--", "true"]);
     t.regex(cluster.outcome(["why", "host1"]).stderr, /is the name of a service and of a node\s+Add --type service or/);

@@ -44,7 +44,7 @@ async function boot(t: ExecutionContext, count: number): Promise<Day> {
 async function refuses({ t, laptop }: Day, logins: string, expected: RegExp): Promise<void> {
   const { status, stderr } = await laptop.attempt(`${SETUP} ${logins}`);
   t.regex(stderr.replace(/\n+ {2,}/g, " "), expected);
-  t.regex(stderr, /nothing was changed\n$/);
+  t.regex(stderr, /Nothing was changed\.\n$/);
   t.is(status, 1);
 }
 

@@ -57,7 +57,7 @@ test.serial(
       t.regex(unwrapped(stderr), expected);
       t.is(status, 1);
     };
-    await refuses("root@host1 root@host9", /^root@host9: .*\n.*nothing was changed\n$/m);
+    await refuses("root@host1 root@host9", /^root@host9: .*\n.*Nothing was changed\.\n$/m);
     await refuses("root@host1 root@198.51.100.1", /same machine as root@host1/);
     await second.run(`hostname host1; systemd-run --unit=web busybox httpd -f -p 80`);
     await refuses("root@host1 root@host2", /root@host1 is also called host1/);
@@ -194,7 +194,7 @@ test.serial("setup gives a cluster its load balancer, and names a node that does
   };
   await says("--load-balancer lvs", 2, /ipvs, nftables/);
   if (probe("ipvs") === undefined) await says("--load-balancer ipvs --dry-run", 0, /Use the load balancer ipvs/);
-  else await says("--load-balancer ipvs", 1, /module ip_vs.*nothing was changed/s);
+  else await says("--load-balancer ipvs", 1, /module ip_vs.*Nothing was changed/s);
   await says("--load-balancer nftables", 0, /Use the load balancer nftables/);
   await says("--load-balancer auto", 1, /this cluster is set to nftables/);
   await beds[1]!.run(`echo 'TSWARMD_FLAGS=--load-balancer=ipvs' >/etc/default/tswarmd`);

@@ -109,7 +109,7 @@ test.serial(
       return stderr;
     };
 
-    await fails(`${UPGRADE} root@host1 nobody@host2`, /nobody@host2: .*\n.*nothing was changed/);
+    await fails(`${UPGRADE} root@host1 nobody@host2`, /nobody@host2: .*\n.*Nothing was changed/);
     await fails(`${UPGRADE} root@host4 --dry-run`, /host4: managers must be upgraded before workers/);
     await third.bed.run("systemctl kill --signal STOP tswarm-manager.service");
     await first.bed.until("tsctl node ls | grep Unreachable");

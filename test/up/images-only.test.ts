@@ -147,7 +147,7 @@ test("what else the files change is named, is in the history, and fails --strict
     'tsctl: warning: --images-only does not apply env CURRENCY of shop_web\n  To apply your files, run "tsctl up" with full access.\n';
   t.is(
     await pipeline("--images-only --strict", 1),
-    `${warning}tsctl: --strict fails on the warning above\n  No change was made.\n`,
+    `${warning}tsctl: --strict fails on the warning above\n  Nothing was changed.\n`,
   );
   t.deepEqual(images(), ["db:2", "web:2"]);
   await pipeline("--images-only --strict db");

@@ -40,7 +40,7 @@ const OPENING_WORDS = new Set(
 );
 
 /** A refusal may begin with this, but its first line has to say what is wrong. */
-const UNCHANGED = { prefix: "nothing was changed: ", sentence: "No change was made." } as const;
+const UNCHANGED = { prefix: "nothing was changed: ", sentence: "Nothing was changed." } as const;
 
 export function messageParts(message: string): MessageParts {
   const isUnchanged = message.startsWith(UNCHANGED.prefix);
@@ -54,7 +54,10 @@ export function messageParts(message: string): MessageParts {
   return { headline, details: [...clauses.map(asSentence), ...(isUnchanged ? [UNCHANGED.sentence] : [])], hints };
 }
 
-/** Undoes the layout in what a tsctl without a screen has printed, so that each message is one line again. */
+/**
+ * Undoes the layout in what a tsctl without a screen has printed, so that each message is one line again. That nothing
+ * was changed comes first in that line, also if it was a later clause of the message, because both look the same.
+ */
 export function oneLine(printed: string): string {
   return printed.replace(/^tsctl: .*(?:\n{1,2} {2}.+)+/gm, (message) => {
     const [headline = "", ...lines] = message.slice("tsctl: ".length).split(/\n+ +/);

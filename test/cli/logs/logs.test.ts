@@ -215,7 +215,10 @@ test("stack logs reads the stack's services and their pre-start steps", async (t
     stdout: "web.1@host1     | hello\n",
   });
   t.deepEqual(manager.subscribed[0]?.selector?.serviceIds, ["web", "db", "stepweb"].map(id));
-  t.like(await tsctl(manager, "stack", "logs", "blog"), { status: 1, stderr: "tsctl: no such stack: blog\n" });
+  t.like(await tsctl(manager, "stack", "logs", "blog"), {
+    status: 1,
+    stderr: "tsctl: no such stack: blog\n  To list the stacks:  tsctl stack ls\n",
+  });
 });
 
 test("a followed stack includes a later service from its first line, and ends with its last service", async (t) => {

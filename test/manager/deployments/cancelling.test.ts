@@ -100,6 +100,6 @@ test("SIGTERM drops a deployment that waits, and cancels a rollback", async (t) 
   const waiting = shop.begin(shop.deploy({ web: app("web:3") }));
   await waiting.untilError("waiting for the migration");
   waiting.signal("SIGTERM");
-  t.regex(oneLine((await waiting.outcome).stderr), /the deployment was cancelled; nothing was changed\n$/);
+  t.regex(oneLine((await waiting.outcome).stderr), /nothing was changed: the deployment was cancelled\n$/);
   t.deepEqual(shop.states().slice(-2), ["RUNNING", "INTERRUPTED"]);
 });

@@ -34,7 +34,10 @@ for (const [flags, web, answer] of [
       const deploy = await shop.deploy(only(pulled("v2")), ...flags);
       t.like(deploy, { status: 1, answer, runs: { web } });
       t.true(deploy.seconds >= 60 && deploy.seconds <= 90, `${deploy.seconds} s`);
-      t.regex(deploy.output, web === "v1" ? /All services run release 1\./ : /All services run release 2\./);
+      t.regex(
+        deploy.output,
+        web === "v1" ? /All services run release 1\./ : /All services are left at the failed release 2\./,
+      );
     },
   );
 }

@@ -48,7 +48,9 @@ export const reportRule: RuleMaker = (journal, broken) => {
 };
 
 function claimOf(output: string, service: string): Claim | undefined {
-  const own = new RegExp(`^ +(?:All services run|${service} runs|${service} has no running task, and is at) (.+)\\.$`);
+  const own = new RegExp(
+    `^ +(?:All services (?:run|are left at the failed)|${service} runs|${service} has no running task, and is at) (.+)\\.$`,
+  );
   for (const line of output.slice(output.lastIndexOf("\ntsctl: ")).split("\n")) {
     const [, ofGroup, names] = /^ +(.+) runs in (.+)\.$/.exec(line) ?? [];
     const text = names?.split(", ").includes(service) ? ofGroup : own.exec(line)?.[1];

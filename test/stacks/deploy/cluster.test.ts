@@ -143,6 +143,9 @@ services:
     succeed(t, await stack(cluster, [...deploy, "shop"]));
     t.is((await stack(cluster, ["rm", "shop"])).status, 0);
     t.is((await stack(cluster, ["ls", "-q"])).stdout, "");
-    t.is((await stack(cluster, ["rm", "shop"])).stderr, "tsctl: no such stack: shop\n");
+    t.is(
+      (await stack(cluster, ["rm", "shop"])).stderr,
+      "tsctl: no such stack: shop\n  To list the stacks:  tsctl stack ls\n",
+    );
   });
 });

@@ -86,7 +86,10 @@ test.serial("a predecessor runs until all successors have a node, and the first 
   const before = living();
   const nowhere = { ...WEB, depends_on: ["tool"], deploy: { placement: { constraints: ["node.hostname==none"] } } };
   const { stderr } = await run(deploy({ tool: APP, new: nowhere }), 1);
-  t.regex(oneLine(stderr), /shop_new cannot start, so shop_old keeps running; .*constraints.*; nothing was changed\n$/);
+  t.regex(
+    oneLine(stderr),
+    /nothing was changed: .*shop_new cannot start, so shop_old keeps running; .*constraints.*\n$/,
+  );
   t.deepEqual(living(), before);
   keepIn("shop_cache", TaskState.STARTING);
   const waiting = begin(deploy({ cache: { image: "cache" }, new: { ...WEB, depends_on: ["cache"] } }));

@@ -33,7 +33,8 @@ export function failureError(failed: FailedDeployment): DetailedError {
     ...(state === State.ROLLED_BACK ? undoNotes : []),
     ...notes,
   ];
-  const running = releases?.running ? runningLines(stack, releases.running.entries) : withoutReleases(deployment);
+  const left = state === State.ROLLED_BACK ? undefined : deployment.release;
+  const running = releases?.running ? runningLines(stack, releases.running.entries, left) : withoutReleases(deployment);
   const causes = causeLines(deployment, cause).map(failureSentence);
   const details = [...causes, ...log, ...outcome.flatMap(clausesOf).map(failureSentence), ...running];
   if (deployment.release === 1 && state !== State.ROLLED_BACK)
@@ -69,14 +70,23 @@ function causeLines({ state }: Deployment, cause: FailureCause): readonly string
   return causeClausesOf(cause, state === State.ROLLED_BACK);
 }
 
-/** Says which release each service runs. */
-export function runningLines(stack: string, entries: readonly RunningReleases_Entry[]): readonly string[] {
+/** Says which release each service runs. @param failed the release that has failed, and was not rolled back */
+export function runningLines(
+  stack: string,
+  entries: readonly RunningReleases_Entry[],
+  failed?: number,
+): readonly string[] {
   if (entries.length === 0) return ["The stack has no services."];
   const nameOf = ({ service }: RunningReleases_Entry): string => service.replace(`${stack}_`, "");
   const isPlain = ({ numbers, isDown }: RunningReleases_Entry): boolean => numbers.length === 1 && !isDown;
   const byRelease = [...groupBy(entries.filter(isPlain), ({ numbers }) => numbers[0]!)].sort(([a], [b]) => a - b);
-  if (byRelease.length === 1 && entries.every(isPlain))
-    return [`All services run ${releasesText([byRelease[0]![0]])}.`];
+  if (byRelease.length === 1 && entries.every(isPlain)) {
+    const [number] = byRelease[0]!;
+    // A job that has failed, or a server that nobody can reach, does not count as down.
+    return [
+      `All services ${failed && number === failed ? "are left at the failed" : "run"} ${releasesText([number])}.`,
+    ];
+  }
   return [
     ...byRelease.map(
       ([number, alike]) =>

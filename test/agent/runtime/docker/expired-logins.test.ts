@@ -115,7 +115,7 @@ slowTest("with --keep-images a stack needs no login after its deployment, also f
   const deploy = `stack deploy --verify 0s -c ${file} shop`;
   const container = () => containerOf(store.view((read) => read.all("service"))[0]!.spec!.task)!;
 
-  t.regex(await tsctl(`${deploy} --keep-images`, EXPIRED, 1), /your Docker cannot pull .* No change was made/);
+  t.regex(await tsctl(`${deploy} --keep-images`, EXPIRED, 1), /your Docker cannot pull .* Nothing was changed/);
   t.regex(await tsctl(`${deploy} --keep-images --with-registry-auth`, PASSWORD, 2), /cannot be combined/);
   await tsctl(`${deploy} --keep-images`, PASSWORD);
   const first = container().image;

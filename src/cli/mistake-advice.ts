@@ -1,0 +1,63 @@
+/**
+ * Adds advice to the errors whose words are Docker's, and so cannot have any themselves: an unknown name, and a port
+ * that is taken. Only what tsctl prints depends on these patterns, and no decision.
+ */
+import { stackOf } from "../model/labels/stack-labels.js";
+import { isNear } from "../model/text/is-near.js";
+import type { Connection } from "../operations/connection.js";
+import { unlessFailed } from "../operations/failure.js";
+import { listConfigs, listNetworks, listNodes, listSecrets, listServices, nodeName } from "../operations/objects.js";
+import { findVolumes } from "../operations/volumes/find-volumes.js";
+
+const NAMES = {
+  service: async (connection: Connection) => (await listServices(connection)).map(specName),
+  node: async (connection: Connection) => (await listNodes(connection)).map(nodeName),
+  network: async (connection: Connection) => (await listNetworks(connection)).map(specName),
+  secret: async (connection: Connection) => (await listSecrets(connection)).map(specName),
+  config: async (connection: Connection) => (await listConfigs(connection)).map(specName),
+  stack: async (connection: Connection) => (await listServices(connection)).flatMap((one) => stackOf(one) ?? []),
+  volume: async (connection: Connection) =>
+    (await findVolumes(connection, await listNodes(connection))).volumes.map(({ name }) => name),
+};
+
+export type NamedKind = keyof typeof NAMES;
+export type ListNames = (kind: NamedKind) => Promise<readonly string[]>;
+
+/** A message that goes on after the name has advice of its own. */
+const UNKNOWN_NAME = /^no such ([a-z, ]+): ([^\s;]+)$/;
+const PORT_IN_USE = /port '(\d+)' is already in use by service '([^']+)' \(\w+\)(?: as a host-published port)?/g;
+const MAX_SUGGESTED = 3;
+
+/** Lists no names where the cluster does not tell them. */
+export function namesIn(connect: () => Promise<Connection>): ListNames {
+  return async (kind) => (await unlessFailed(connect().then(NAMES[kind]))) ?? [];
+}
+
+/** Returns any other message as it is. */
+export async function withMistakeAdvice(message: string, listNames: ListNames): Promise<string> {
+  const [, words = "", typed = ""] = UNKNOWN_NAME.exec(message) ?? [];
+  const kinds = words.split(/, | or /).filter((word): word is NamedKind => Object.hasOwn(NAMES, word));
+  if (kinds.length === 0) return withPortAdvice(message);
+  const names = new Set((await Promise.all(kinds.map(listNames))).flat());
+  // The objects of a stack are often typed without its name.
+  const isMeant = (name: string): boolean => isNear(typed, name) || isNear(typed, name.slice(name.indexOf("_") + 1));
+  const meant = [...names].filter((name) => name !== typed && isMeant(name)).sort();
+  if (meant.length > 0) return `${message}; did you mean ${meant.slice(0, MAX_SUGGESTED).join(" or ")}?`;
+  return [message, ...kinds.map((kind) => `to list the ${kind}s, run "tsctl ${kind} ls"`)].join("; ");
+}
+
+export function withPortAdvice(message: string): string {
+  const advised = message.replace(
+    PORT_IN_USE,
+    "$&; publish another port, or first free port $1: remove it from the Compose file of $2, or with --publish-rm",
+  );
+  return advised === message ? message : `${advised}; to see the ports in use, run "tsctl service ls"`;
+}
+
+function specName({
+  spec,
+}: {
+  readonly spec?: { readonly annotations?: { readonly name: string } | undefined } | undefined;
+}): string {
+  return spec?.annotations?.name ?? "";
+}
