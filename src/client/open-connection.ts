@@ -182,7 +182,10 @@ function rpcError({ code, details, refusal }: CallFailure, path: string, server:
   switch (code) {
     case Status.UNAVAILABLE:
       if (where.startsWith("ssh:") && details.startsWith("connection dropped")) {
-        return new RpcError(`the connection to ${where} was lost; a change may or may not have been made`, code);
+        return new RpcError(
+          `the connection to ${where} was lost; a change may or may not have been made; check the current state before you try again`,
+          code,
+        );
       }
       return new RpcError(details || "the cluster is not available", code);
     case Status.DEADLINE_EXCEEDED:

@@ -88,11 +88,14 @@ test("no prune deletes the volumes of a task that a backup has stopped, and up m
       t.is(status, 0, stderr);
       return stderr.replace(/\s+/g, " ");
     };
-    t.notRegex(project("up"), /starts empty/);
+    t.notRegex(project("up"), /starts empty|empty volume/);
     for (const at of [docker, dockerAt(localSockets(cluster.socketOf("host1")).docker)]) {
       project("down");
       await until("the volume is pruned", () => prune(at).includes("shop_rows"), WAIT);
-      t.regex(project("up"), /warning: .*volume shop_rows was .* node host1; the volume starts empty/);
+      t.regex(
+        project("up"),
+        /warning: .*volume shop_rows was .* node host1; the service will start with a new, empty volume/,
+      );
     }
 
     // No time of the schedule has come, and nobody has asked for a backup of the state.

@@ -113,7 +113,10 @@ test("a changed list warns of a node that is down", async (t) => {
   const lost = { id: "lost", description: { hostname: "far" }, spec: {}, status: { state: NodeStatus_State.DOWN } };
   await cluster.manager.store.update((tx) => void tx.create("node", Node.fromPartial(lost)));
   const { stderr } = await run("service update --detach db --allow-from-rm 10.0.1.1");
-  t.regex(stderr, /the new tswarm.allow-from is not enforced on node far until tswarmd runs there again/);
+  t.regex(
+    stderr,
+    /the new value of the label tswarm.allow-from is not enforced on node far until tswarmd runs there again/,
+  );
 });
 
 test("a port that gets a list warns of the nodes that close it", async (t) => {
@@ -168,7 +171,7 @@ test("a list of clients warns of what it does not cover", async (t) => {
   t.regex(stderr, /allow-from has no effect, as the service publishes no port/);
   t.regex(
     oneLine(stderr),
-    /allow-from does not apply to route db.test\/; list the route's clients in the label tswarm\.http\.allow/,
+    /allow-from does not apply to route db.test\/, so .*; to restrict the route too, list the allowed addresses in the label tswarm\.http\.allow/,
   );
   t.notRegex((await run("service update --detach db --label-add tswarm.http.allow=10.0.0.1")).stderr, /allow-from/);
 });

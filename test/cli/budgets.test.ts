@@ -87,7 +87,7 @@ for (const [labels, error] of [
   ["-l tswarm.max-unavailable=0", /label tswarm.max-unavailable: "0" is not a number from 1 to 9999/],
   ["-l tswarm.max-unavailable=50%", /"50%" is not a number/],
   ["-l tswarm.group=a/b", /label tswarm.group: "a\/b" is not a name/],
-  ["-l tswarm.group=etcd --mode replicated-job", /is for services that keep running, and this is a job/],
+  ["-l tswarm.group=etcd --mode replicated-job", /a job cannot have the label .*are for services that keep running/s],
 ] as const) {
   test(`${labels} is refused`, async (t) => {
     const { tsctl } = await startCluster(t);

@@ -66,7 +66,10 @@ const ANSWERED: readonly (readonly [string, RegExp])[] = [
   ["service ls --format {{.Nope}}", /^tsctl: --format: unknown field \.Nope: \. has \.ID, .*\.Replicas/],
   ["service ls --format {{.Name", /^tsctl: --format: .*unclosed/],
   ["service rm web --format {{.Name}}", /^tsctl: --format: this command supports only table and json/],
-  ["service ls --filter colour=red", /^tsctl: --filter: "colour=red" is not id=, name=, mode=, runtime= or label=/],
+  [
+    "service ls --filter colour=red",
+    /^tsctl: --filter: "colour=red" is not a valid filter; write id=, name=, mode=, runtime= or label=/,
+  ],
   ["node ls --filter role=king", /^tsctl: --filter: role=king is not manager or worker\n$/],
   ["service logs web --until 1m --follow", /^tsctl: --until cannot be combined with --follow\n$/],
   ["service create sleep 1 --name x", /^tsctl: --name: service flags must come before the command\n$/],

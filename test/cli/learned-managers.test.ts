@@ -77,7 +77,7 @@ test("a learned address that now belongs to another cluster is not used, and is 
   edit({ learned: [other.address] });
   const { status, stderr } = await tsctl("service ls");
   t.is(status, 1);
-  t.regex(oneLine(stderr), new RegExp(`^tsctl: no manager answers: .*; ${other.address}: .*certificate`));
+  t.regex(oneLine(stderr), new RegExp(`^tsctl: no manager answers; .*; ${other.address}: .*certificate`));
   t.regex(stderr, /\n {2}If the managers have moved: +tsctl context update shop -s HOST:PORT\n$/);
 
   edit({ socket: (await door(t, cluster)).address });

@@ -52,12 +52,13 @@ test("a host without a manager is passed over, and a write that may have arrived
   const create = () => execute(["--context", "shop", "network", "create", "front"], env);
   t.like(withOneLine(await create()), {
     status: 1,
-    stderr: `tsctl: the connection to ${addresses[0]} was lost; a change may or may not have been made\n`,
+    stderr: `tsctl: the connection to ${addresses[0]} was lost; a change may or may not have been made; check the current state before you try again\n`,
   });
   t.deepEqual(second.calls, []);
   t.like(withOneLine(await create()), {
     status: 0,
-    stderr: 'tsctl: using b instead of a: no manager runs on this host; on the host, run "tsctl info"\n',
+    stderr:
+      'tsctl: using b instead of a: no manager runs on that host; to see why, log in to that host and run "tsctl info"\n',
   });
   t.is(second.requests("createNetwork").length, 1);
 });

@@ -33,7 +33,7 @@ test.afterEach.always((t) => t.context.peer?.stop());
 async function refused(t: ExecutionContext<{ peer: Peer }>, status: number, message: RegExp, ...args: string[]) {
   const outcome = await tsctl(t.context.peer, ...args);
   t.is(outcome.status, status, args.join(" "));
-  t.regex(outcome.stderr, message);
+  t.regex(oneLine(outcome.stderr), message);
   t.is(oneLine(outcome.stderr).trim().split("\n").length, 1);
 }
 
@@ -98,7 +98,15 @@ test("lists, filtered by the cluster", async (t) => {
     namePrefixes: ["pass"],
     labels: { tier: "db" },
   });
-  await refused(t, 2, /--filter: "size=1" is not id=, name= or label=/, "config", "ls", "-f", "size=1");
+  await refused(
+    t,
+    2,
+    /--filter: "size=1" is not a valid filter; write id=, name= or label=/,
+    "config",
+    "ls",
+    "-f",
+    "size=1",
+  );
   for (const kind of ["secret", "config"]) {
     const [first] = JSON.parse(await output(t, kind, "ls", "--format", "json"));
     t.deepEqual(Object.keys(first), documentedKeys().get(`${kind} ls`));

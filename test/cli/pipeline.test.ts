@@ -65,7 +65,7 @@ test("a manager that is down is passed over, from a variable and from a context"
   t.is((await pipeline(`tcp://${up},tcp://${down}`, "service ls")).stderr, "");
   const none = await pipeline(`${down},${down}`, "service ls");
   t.is(none.status, 1);
-  t.true(none.stderr.startsWith(`tsctl: no manager answers: ${down}: `), none.stderr);
+  t.true(none.stderr.startsWith(`tsctl: no manager answers\n  ${down}: `), none.stderr);
 
   await tsctl(`context create shop -s ${down},${up} --certificate ${folder}/ci13d.pem`);
   t.like(JSON.parse(readFileSync(join(folder, "contexts.json"), "utf8")).contexts.shop, { socket: down });

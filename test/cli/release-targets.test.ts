@@ -78,7 +78,10 @@ test("what a rollback undoes is kept as a release", async (t) => {
 
 test("a release whose tasks failed is restored only by its number", async (t) => {
   const { tsctl, succeed } = await after(t, "deploy bad, deploy 2");
-  t.regex((await tsctl("stack rollback --yes shop")).stderr, /has no earlier release that converged/);
+  t.regex(
+    (await tsctl("stack rollback --yes shop")).stderr,
+    /has no earlier release that is known to have run successfully/,
+  );
   t.is((await succeed("stack history shop")).stderr, "release 1 did not converge\n");
   await succeed("stack rollback --dry-run --to 1 shop");
 });

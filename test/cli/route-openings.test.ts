@@ -36,29 +36,33 @@ const CASES: Readonly<
   "a removed label": [
     [create("web", PASSWORD)],
     update("--label-rm tswarm.http.basic-auth"),
-    /^service web: route a\.test\/ opens: it no longer asks for a password$/,
+    /^service web: route a\.test\/ becomes less protected: it no longer asks for a password$/,
   ],
   "a rollback": [
     [create("web", ""), update(`--label-add tswarm.http.${PASSWORD}`)],
     "service rollback --detach web",
     /no longer asks for a password/,
   ],
-  "a key that leaves a policy": [OFFICE, policy("office --rm allow"), /^service web: .* admits every address$/],
-  "a wider list": [OFFICE, policy("office allow=10.0.0.0/8"), /admits more addresses/],
+  "a key that leaves a policy": [
+    OFFICE,
+    policy("office --rm allow"),
+    /^service web: .* admits clients from every address$/,
+  ],
+  "a wider list": [OFFICE, policy("office allow=10.0.0.0/8"), /admits clients from more addresses/],
   "a denied path that goes": [
     [create("web", "routes.x.path=/metrics routes.x.deny=true")],
     update("--label-rm tswarm.http.routes.x.path --label-rm tswarm.http.routes.x.deny"),
-    /a\.test\/metrics opens: it is no longer denied$/,
+    /a\.test\/metrics becomes less protected: it no longer denies requests$/,
   ],
   "a protected prefix that becomes an exact path": [
     [create("web", `routes.x.path=/admin routes.x.${PASSWORD}`)],
     update("--label-add tswarm.http.routes.x.path-match=exact"),
-    /a\.test\/admin opens/,
+    /a\.test\/admin becomes less protected/,
   ],
   "a route that leaves the VPN": [
     [create("web", "listen=100.64.0.0/10")],
     update("--label-rm tswarm.http.listen"),
-    /answers on more addresses of the nodes$/,
+    /can be reached on more of the nodes' IP addresses$/,
   ],
   "a narrower list": [OFFICE, policy("office allow=10.1.2.0/24"), undefined],
   "the removal of the default policy": [
@@ -74,23 +78,23 @@ const CASES: Readonly<
   "the removal of the service that has lent its password": [
     SHARED,
     "service rm web",
-    /^service canary: route a\.test\/ opens/,
+    /^service canary: route a\.test\/ becomes less protected/,
   ],
   "the removal of its stack": [
     [create("web", `weight=1 ${PASSWORD}`, "--label com.docker.stack.namespace=shop "), SHARED[1]!],
     "stack rm --detach shop",
-    /^service canary: route a\.test\/ opens/,
+    /^service canary: route a\.test\/ becomes less protected/,
   ],
   "the end of its route": [
     SHARED,
     update(["host", "port", "weight", "basic-auth"].map((key) => `--label-rm tswarm.http.${key}`).join(" ")),
-    /^service canary: route a\.test\/ opens/,
+    /^service canary: route a\.test\/ becomes less protected/,
   ],
   "the removal of the service that has borrowed one": [SHARED, "service rm canary", undefined],
   "a protected path that falls to another service": [
     [create("web", `path=/admin ${PASSWORD}`), create("site", "")],
     "service rm web",
-    /^service site: route a\.test\/admin opens/,
+    /^service site: route a\.test\/admin becomes less protected/,
   ],
   "a protected host that falls to a wildcard": [
     [
@@ -98,12 +102,12 @@ const CASES: Readonly<
       create("rest", "host=*.test certificate=none").replace("--label tswarm.http.host=a.test ", ""),
     ],
     "service rm web",
-    /^service rest: route a\.test\/ opens/,
+    /^service rest: route a\.test\/ becomes less protected/,
   ],
   "an open path below a protected one": [
     [create("web", PASSWORD)],
     create("hooks", "path=/hooks"),
-    /a\.test\/hooks opens/,
+    /a\.test\/hooks becomes less protected/,
   ],
   "a password by a policy while the port is published": [
     [create("web", "", "--publish 8080:80 ")],
@@ -116,7 +120,9 @@ for (const [name, [before, change, warning]] of Object.entries(CASES)) {
   test(`${name} ${warning ? "gets one warning" : "gets no warning"}`, async (t) => {
     const { tsctl } = await startCluster(t, before);
     const { stderr } = await tsctl(change);
-    const warnings = [...stderr.matchAll(/warning: (.*(?:opens|published|loses).*)/g)].map(([, text]) => text!);
+    const warnings = [...stderr.matchAll(/warning: (.*(?:less protected|opens|published|loses).*)/g)].map(
+      ([, text]) => text!,
+    );
     t.is(warnings.length, warning ? 1 : 0, stderr);
     if (warning) t.regex(warnings[0]!, warning);
   });
@@ -132,5 +138,7 @@ test("an opening is in the history, and a published port beside a protected rout
   t.notRegex((await tsctl("why web")).stdout, /published port/);
   const events = start(["-s", cluster.socket, "events", "--since", "2025-01-01T00:00:00Z", "--filter", "event=open"]);
   t.teardown(() => events.signal("SIGKILL"));
-  await t.notThrowsAsync(events.untilOutput(async () => {}, /route a\.test\/ opens: it no longer asks for a password/));
+  await t.notThrowsAsync(
+    events.untilOutput(async () => {}, /route a\.test\/ becomes less protected: it no longer asks for a password/),
+  );
 });

@@ -63,7 +63,7 @@ test("a loop is refused, within a service and across two, and named when a remov
     "path=/app path-match=exact redirect=/app":
       /redirect: the redirect would loop \(a\.test\/app → a\.test\/app\); change/,
     "redirect=/app/":
-      /the redirect would loop \(a\.test\/ → a\.test\/app\/\); .* or set tswarm\.http\.path-match=exact\n$/,
+      /the redirect would loop \(a\.test\/ → a\.test\/app\/\); .* or set tswarm\.http\.path-match=exact, which .*\n$/,
     "path=/x$ port=80": /to change how the path matches, use path-match\n$/,
     "path-match=prefix port=80": /"prefix" is not segments, exact or starts-with/,
     "deny=false": /tswarm\.http\.port is missing/,

@@ -47,7 +47,14 @@ test("ls shows the volumes of all nodes, with docker's filters", async (t) => {
   t.is(await names("-f", "label=tier=web"), "");
   t.is(await names("-f", "name=ack", "-f", "name=x"), "backup\n");
   t.is(await names("-f", "driver=local", "-f", "dangling=0"), "data\n");
-  await refused(t, 2, /"size=1" is not name=, driver=, label= or dangling=/, "ls", "-f", "size=1");
+  await refused(
+    t,
+    2,
+    /"size=1" is not a valid filter; write name=, driver=, label= or dangling=/,
+    "ls",
+    "-f",
+    "size=1",
+  );
   await refused(t, 2, /dangling=maybe is not true, false/, "ls", "-f", "dangling=maybe");
 });
 
@@ -65,7 +72,7 @@ test("an unresponsive node is reported, and the volumes of the others are listed
   await refused(
     t,
     1,
-    /volume data was not removed, because not all nodes could be checked .*on host2, add --node host2/,
+    /volume data was not removed, because a node that could not be checked .*on host2, add --node host2/,
     "rm",
     "data",
   );

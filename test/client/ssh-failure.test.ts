@@ -30,7 +30,7 @@ const CASES: Readonly<Record<string, readonly [printed: string, reason: string]>
   ],
   "no key is accepted": [
     DENIED,
-    `the SSH login was refused; check the user name; if your key is in a file, such as AWS's .pem file, name it with --identity-file of setup, upgrade or context update; to try the login, run "ssh -p 2222 root@a"`,
+    `the SSH login was refused; check the user name; if your key is in a file, such as AWS's .pem file, name the file with --identity-file ("tsctl setup", "tsctl upgrade" and "tsctl context update" have that flag); to try the login, run "ssh -p 2222 root@a"`,
   ],
   "a downloaded key file is readable for all": [
     `Permissions 0644 for '/keys/my key.pem' are too open.\r\nLoad key "/keys/my key.pem": bad permissions${DENIED}`,
@@ -38,7 +38,7 @@ const CASES: Readonly<Record<string, readonly [printed: string, reason: string]>
   ],
   "a key file has moved": [
     `Warning: Identity file /keys/a.pem not accessible: No such file or directory.${DENIED}`,
-    "ssh cannot open the key file /keys/a.pem; put the file back, or name another with --identity-file of setup, upgrade or context update",
+    'ssh cannot open the key file /keys/a.pem; put the file back, or name another key file with --identity-file ("tsctl setup", "tsctl upgrade" and "tsctl context update" have that flag)',
   ],
   "sudo refuses": ["\nme is not in the sudoers file.\n", NO_SUDO],
   "sudo wants a password": ["\nsudo: a password is required\n", PASSWORD],

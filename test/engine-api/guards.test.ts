@@ -163,7 +163,10 @@ for (const [name, admin, site, claim] of [
     t.regex(await docker.warnings(await deploy({ site: both.site })), /403, because service shop_admin was removed/);
     t.true(denies());
     t.deepEqual(openings(), []);
-    t.regex(await docker.warnings(await deploy({ site: routed(claim) })), /opens: it is no longer denied/);
+    t.regex(
+      await docker.warnings(await deploy({ site: routed(claim) })),
+      /becomes less protected: it no longer denies requests/,
+    );
     t.false(denies());
     t.is(openings().length, 1);
 

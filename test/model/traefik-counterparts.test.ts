@@ -77,6 +77,6 @@ for (const [title, middlewares, own, lacks, rule = "Host(`a.test`)"] of CASES) {
 
 test("a password of Traefik 1 counts too", (t) => {
   const labels = { "frontend.auth.basic.users": "ann:hash" };
-  t.is(lacking(labels, {}), "route a.test has no counterpart of Traefik's middleware frontend.auth");
+  t.is(lacking(labels, {}), "route a.test has no tswarm label that does the job of Traefik's middleware frontend.auth");
   t.is(lacking(labels, PASSWORD), undefined);
 });

@@ -32,7 +32,7 @@ test("up refuses a cluster of 0.4.0, and replaces the tasks that tsctl 0.5.0 has
     });
     t.is(page(), "open\n");
     isRefused();
-    t.regex(why(), /without the files of its project.*Upgrade the nodes/);
+    t.regex(why(), /without the files that it mounts.*Upgrade the nodes/);
 
     await cluster.install("host1");
     await cluster.untilReady();

@@ -14,7 +14,7 @@ export function filterValues(
     const [key, value] = splitPair(text);
     if (!Object.hasOwn(known, key) || !value) {
       const keys = Object.keys(known).map((one) => `${one}=`);
-      throw new UsageError(`${flag}: "${text}" is not ${choice(keys)} with a value`);
+      throw new UsageError(`${flag}: "${text}" is not a valid filter; write ${choice(keys)}, followed by a value`);
     }
     const { words } = known[key]!;
     if (words && !words.includes(value)) throw new UsageError(`${flag}: ${text} is not ${choice(words)}`);

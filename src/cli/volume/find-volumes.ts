@@ -59,7 +59,7 @@ export function onlyVolume<Volume extends LocatedVolume>(
   }
   if (purpose === "remove" && unknown !== "") {
     throw new CommandError(
-      `volume ${name} was not removed, because not all nodes could be checked for other copies${unknown}; to remove the copy on ${first.node}, add --node ${first.node}`,
+      `volume ${name} was not removed, because a node that could not be checked may have a volume of the same name${unknown}; to remove the volume on ${first.node}, add --node ${first.node}`,
     );
   }
   return first;

@@ -16,7 +16,7 @@ const pinVolume: Action = async (invocation) => {
   const wanted = new FlagReader(invocation.flags).value("--node", nonEmpty);
   if (wanted === undefined) {
     throw new UsageError(
-      `--node is required; name the node whose copy of volume ${name} the tasks are to use; to list the copies, run "tsctl volume ls"`,
+      `--node is required; name the node that has the right data in volume ${name}; to list the volumes on each node, run "tsctl volume ls"`,
     );
   }
   const connection = await invocation.connect();

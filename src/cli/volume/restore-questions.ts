@@ -56,6 +56,8 @@ export async function askForBackup(
   if (answer === "") throw new CommandError("nothing was changed");
   // "1" or "2" is meant as a row, and could be the start of another row's ID.
   if (!/^[0-9a-f]{4,}$/.test(answer))
-    throw new CommandError("nothing was changed; answer with an ID, or at least its first 4 characters");
+    throw new CommandError(
+      "nothing was changed, because the answer is not the ID of a backup; run the command again, and type at least the first 4 characters of an ID from the list",
+    );
   return answer;
 }

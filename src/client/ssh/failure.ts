@@ -43,7 +43,7 @@ const REASONS: readonly (readonly [RegExp, string])[] = [
 ];
 
 const REFUSED = /Permission denied \(|Too many authentication failures/;
-const KEY_COMMANDS = "setup, upgrade or context update";
+const KEY_COMMANDS = '"tsctl setup", "tsctl upgrade" and "tsctl context update" have that flag';
 
 const SUDO_PROBLEMS: readonly (readonly [RegExp, string])[] = [
   [/sudo.*(password|authentication) is required/, "sudo asks for a password"],
@@ -85,13 +85,13 @@ function refusalOf(host: SshHost, printed: string): string {
     return `ssh ignores the key file ${exposed}, because other users can read it; to protect the file, run "chmod 600 ${quote(exposed)}"`;
   }
   const missing = /Identity file (.*) not accessible/.exec(printed)?.[1];
-  const other = `name another with --identity-file of ${KEY_COMMANDS}`;
+  const other = `name another key file with --identity-file (${KEY_COMMANDS})`;
   if (missing !== undefined) return `ssh cannot open the key file ${missing}; put the file back, or ${other}`;
   const invalid = /Load key "(.*)": (?:invalid format|error in libcrypto)/.exec(printed)?.[1];
   if (invalid !== undefined) return `the file ${invalid} is not a private key that ssh can read; ${other}`;
   const advice = host.identityFiles
     ? "check the user name, and that the key file belongs to this host"
-    : `check the user name; if your key is in a file, such as AWS's .pem file, name it with --identity-file of ${KEY_COMMANDS}`;
+    : `check the user name; if your key is in a file, such as AWS's .pem file, name the file with --identity-file (${KEY_COMMANDS})`;
   return `the SSH login was refused; ${advice}; to try the login, run "${sshCommand(host)}"`;
 }
 

@@ -153,5 +153,5 @@ function whyNoManager(host: SshSocket, printed: string): string {
   if (!["", "ENOENT", "ECONNREFUSED", "ECONNRESET", "EPIPE"].includes(printed)) {
     return `cannot open ${host.path ?? DEFAULT_CONTROL_SOCKET}: ${printed}`;
   }
-  return 'no manager runs on this host; on the host, run "tsctl info"';
+  return 'no manager runs on that host; to see why, log in to that host and run "tsctl info"';
 }

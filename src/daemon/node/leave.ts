@@ -47,7 +47,7 @@ export function checkLeave(membership: Membership | undefined): void {
   const others = membership.managers.filter((manager) => manager.nodeId !== membership.nodeId);
   if (others.length === 0 && otherManagers(membership).length === 0) return;
   throw new Error(
-    `this node is one of the cluster's ${others.length + 1} managers; start tswarmd, and run "tsctl leave" instead; with --force the node leaves now, but the other managers still count it as an unreachable manager`,
+    `this node is one of the cluster's ${others.length + 1} managers, and cannot tell the others that it leaves while tswarmd is stopped; start tswarmd, and run "tsctl leave" instead; --force would make the node leave now, but the other managers would still count it as an unreachable manager`,
   );
 }
 

@@ -16,7 +16,7 @@ export function expiringClientProblems({ expiringClients = [] }: ClusterSnapshot
       severity: "warning",
       subject: CLUSTER,
       summary: `the client certificate ${name} ${expiresMs > nowMs ? "expires" : "has expired"} at ${utcText(expiresMs)}`,
-      cause: `someone still used the certificate at ${utcText(usedMs)} to change the cluster; client certificates are not renewed automatically; revoke the certificate, issue a new certificate, and give the new one to its user`,
+      cause: `client certificates are not renewed automatically; this certificate is still needed: someone used it at ${utcText(usedMs)} to change the cluster; revoke the certificate, issue a new certificate, and give the new one to its user`,
       command: `${tsctl("cluster client-certificate --revoke", name)} && ${tsctl(`cluster client-certificate${flags} -o ${file}`, name)}`,
     };
   });

@@ -60,12 +60,12 @@ export function leaderlessProblems(snapshot: LeaderlessSnapshot, preferred: read
   ];
   const silence =
     snapshot.leaderless.handshakeFault === undefined
-      ? `${down.length === 1 ? "that host is" : "those hosts are"} off or cut off`
+      ? `${hostsOf(snapshot, down)} ${down.length === 1 ? "is" : "are"} switched off, or cut off from the network`
       : "no node can connect to this manager while its TLS handshakes fail";
   const cause = [
     down.length > 0 && silence,
     lost.length > 0 && `no task of ${nameList(lost.sort(byName))} can be reached`,
-    "without a leader no task is replaced",
+    "no task is replaced while the managers have no leader",
   ];
   const texts = { summary: summary.filter(Boolean).join(", and "), cause: cause.filter(Boolean).join("; ") };
   const command = down[0] ? agentCommand(preferred.find(isDown) ?? down[0]) : noLeader.command;
@@ -88,7 +88,7 @@ function leaderProblem(snapshot: LeaderlessSnapshot, preferred: readonly Node[])
   const needed = `${Math.floor(managers.length / 2) + 1} of the ${counted(managers.length, "manager")} must reach each other`;
   const silent =
     unreachable.length > 0
-      ? `, and ${observer} gets no answer from the manager on ${hostsOf(snapshot, unreachable)}`
+      ? `, and ${observer} gets no answer from the ${unreachable.length === 1 ? "manager" : "managers"} on ${hostsOf(snapshot, unreachable)}`
       : "";
   // A manager whose host is not seen to be down is the easiest to bring back.
   const first =
@@ -96,7 +96,7 @@ function leaderProblem(snapshot: LeaderlessSnapshot, preferred: readonly Node[])
   const wayOut =
     spare >= 0 && snapshot.leaderless.nodeId !== ""
       ? "enough managers answer, so they should elect a leader soon; if they do not, look for a slow or full disk in their logs"
-      : `start, unlock or reconnect the missing managers, and the cluster recovers by itself; if only ${observer} is cut off, the other managers may still have a leader; only if they are lost for good, run "tsctl init --force-new-cluster" on one remaining manager; any changes that this manager has not received are then lost, and the other managers must never start again with their old state`;
+      : `start, unlock or reconnect the missing managers, and the cluster recovers by itself; if only ${observer} is cut off, the other managers may still have a leader; only if the missing managers are lost for good, run "tsctl init --force-new-cluster" on one remaining manager; any changes that the remaining manager has not received are then lost, and the other managers must never start again with their old state`;
   const ofCertificates =
     rejectedManagerText(snapshot, snapshot.leaderless) ?? expiredManagersText(snapshot, snapshot.leaderless);
   return {

@@ -2,6 +2,7 @@
 
 import { certificateState } from "../../model/ingress/host-certificate.js";
 import { HTTP_HOST_LABEL, HTTP_PATH_LABEL, serviceRouting } from "../../model/ingress/http-routes.js";
+import { matchOf } from "../../model/ingress/route-paths.js";
 import { counted } from "../../model/text/format.js";
 import { NotFoundError } from "../../operations/failure.js";
 import { nameList } from "../../operations/name-list.js";
@@ -138,11 +139,14 @@ function summaryOf(routes: readonly HttpRoute[], isOn: boolean, hasCertificate: 
 /** @param others the routes of the same host */
 function unrouted(snapshot: ClusterSnapshot, { host, path }: Site, others: readonly HttpRoute[]): Problem {
   const off = routesOf(snapshot).state === "off" ? "; the HTTPS proxy is not enabled either" : "";
+  const signs = others.some((route) => matchOf(route.path) !== "segments")
+    ? "; a final $ marks an exact path, and a final * stands for any ending"
+    : "";
   const about = { key: `ingress/unrouted/${host}`, subject: namedSubject("host", host + path) };
   const why =
     others.length > 0
       ? {
-          cause: `this host name has routes only for ${nameList(others.map((route) => route.path))}; the label ${HTTP_PATH_LABEL} sets the paths that a service serves${off}`,
+          cause: `this host name has routes only for ${nameList(others.map((route) => route.path))}; the label ${HTTP_PATH_LABEL} sets the paths that a service serves${signs}${off}`,
           command: tsctl("service inspect", serviceName(servicesOf(others)[0]!)),
         }
       : {

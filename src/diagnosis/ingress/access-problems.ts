@@ -44,7 +44,7 @@ export function bypassedRoutes({ service }: ServiceCase, own: readonly HttpRoute
   return {
     severity: "warning",
     summary: `a published port bypasses the access rules of ${nameList(found.map(({ name }) => name))}`,
-    cause: `port ${targetPort} of its tasks is also published on all addresses; remove the published port, or publish it only on a private address`,
+    cause: `port ${targetPort} of the service is also published on all addresses; clients that use the published port do not pass the HTTPS proxy, which checks passwords and client addresses; remove the published port, or publish it only on a private address`,
     command: updateService(serviceName(service), "--publish-rm", String(targetPort)),
   };
 }
@@ -91,7 +91,7 @@ export function lostMiddlewares({ snapshot, service }: ServiceCase): RouteFault 
   if (text === undefined) return undefined;
   return {
     severity: "warning",
-    summary: "the HTTPS proxy does not apply its Traefik middlewares",
+    summary: "the HTTPS proxy does not apply the Traefik middlewares in the service's labels",
     cause: `${readable(snapshot, text)}; add the equivalent tswarm labels, or remove Traefik's labels if you do not need the middleware`,
     command: tsctl("ingress convert", serviceName(service)),
   };

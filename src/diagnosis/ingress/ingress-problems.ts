@@ -48,7 +48,10 @@ export function ingressProblems(
   const [first] = [...proxies.keys()].flatMap((id) => snapshot.nodes.get(id) ?? []);
   const why =
     proxies.size === 0
-      ? { cause: readable(snapshot, `no node satisfies its constraints: ${constraints}`), command: tsctl("node ls") }
+      ? {
+          cause: readable(snapshot, `no node satisfies the proxy's placement constraints: ${constraints}`),
+          command: tsctl("node ls"),
+        }
       : {
           cause: "every node that should run the HTTPS proxy is down",
           command: first ? agentCommand(first) : tsctl("node ls"),

@@ -86,7 +86,7 @@ export function nodeDiagnosis(snapshot: ClusterSnapshot, nowMs: number): (node: 
       return found;
     }
     if (state !== NodeState.READY) {
-      const cause = `its agent has no session with a manager${message && ` (${message})`}${risk}${expiryNote(node, nowMs)}`;
+      const cause = `tswarmd on that node is not connected to a manager${message && ` (${message})`}${risk}${expiryNote(node, nowMs)}`;
       if (rejected.cause || nowMs - (sinceMs ?? 0) >= SILENCE_GRACE_MS)
         add("silent", "the node is not responding", cause, agentCommand(node), { sinceMs, ...handshake });
       return found;

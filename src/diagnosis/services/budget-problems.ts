@@ -3,7 +3,7 @@
  * module is pure.
  */
 import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { hasBudget } from "../../model/budgets/budget-labels.js";
+import { BUDGET_LABEL, GROUP_LABEL, hasBudget } from "../../model/budgets/budget-labels.js";
 import { serviceName } from "../../operations/objects.js";
 import { membersOn } from "../../operations/services/budgets.js";
 import type { ServiceCase } from "../facts.js";
@@ -21,7 +21,7 @@ export function budgetProblems({ snapshot, service }: ServiceCase): readonly Pro
       ...problemAbout("budget-wait", serviceSubject(service), `budget/${id}`),
       severity: "warning",
       summary: `${shownTaskName(snapshot, budgetMember.task)} still runs on the drained node ${host}, so do not shut that node down`,
-      cause: budgetMember.wait!,
+      cause: `${budgetMember.wait}; a member is a task of this service, or of a service with the same label ${GROUP_LABEL}; the label ${BUDGET_LABEL} sets how many members may be unavailable, and the drain waits to keep that limit`,
       command: tsctl("service ps", serviceName(service)),
     };
   });

@@ -42,7 +42,7 @@ export function withCallees(serviceCase: ServiceCase, cause: Cause, rollBack: Ne
   if (callees.length === 0) return cause;
   const whom = unwell
     ? `${serviceName(unwell)}, which has a problem too`
-    : nameList(callees.map(({ one }) => serviceName(one)));
+    : `${nameList(callees.map(({ one }) => serviceName(one)))}, so the fault may be there`;
   const text = `${cause.text}; it ${named.length > 0 ? "connects to" : "shares a network with"} ${whom}`;
   return { ...cause, text, command: isToBlame ? tsctl("why", serviceName(unwell)) : cause.command };
 }

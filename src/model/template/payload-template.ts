@@ -65,7 +65,9 @@ function functionsOf({ secrets, configs, env }: WorkloadSettings, specs: Payload
       const id = typeof name === "string" ? files[kind].get(name) : undefined;
       if (id === undefined) {
         const names = [...files[kind].keys()].filter((one) => one !== undefined);
-        throw new Error(`the task has no file ${name}${names.length > 0 ? `: it has ${names.join(", ")}` : ""}`);
+        throw new Error(
+          `the service has no ${kind} with the target "${name}"${names.length > 0 ? ` (its targets: ${names.join(", ")})` : ""}`,
+        );
       }
       const payload = specs[kind](id);
       if (!payload) throw new Error(`${name} is not on this node`);

@@ -142,7 +142,7 @@ const ONE_PROBLEM: Readonly<Record<string, readonly [ClusterObjects, RegExp]>> =
       proxies: [],
       certificates: [certificate(undefined, { problem: { cause: Cause.CERTIFICATE_NO_PROXY, text: "no proxy" } })],
     }),
-    /^error cluster \| the HTTPS proxy is enabled, but .* \| no node satisfies its constraints: node.labels.edge==true/,
+    /^error cluster \| the HTTPS proxy is enabled, but .* \| no node satisfies the proxy's placement constraints: node.labels.edge==true/,
   ],
 };
 

@@ -12,7 +12,7 @@ const authority = new Authority(CLUSTER, makeRootCa(NOW_MS - 200 * DAY_MS));
 for (const [title, state, leftDays, engineVersion, cause] of [
   ["a valid certificate", NodeState.DOWN, 1, "0.4.0", /agent has stopped$/],
   ["an expired certificate", NodeState.DOWN, -1, "0.4.0", /expired at \S+ .*--cert-grace-period.*"tsctl leave/],
-  ["an expired certificate, after a restart", NodeState.UNKNOWN, -1, "0.4.0", /no session.*expired at/],
+  ["an expired certificate, after a restart", NodeState.UNKNOWN, -1, "0.4.0", /not connected to a manager.*expired at/],
   ["an expired certificate and Docker", NodeState.DOWN, -1, "28.0.0", /Docker cannot renew it; run "docker swarm/],
 ] as const) {
   test(`the cause of an absent node with ${title}`, (t) => {

@@ -177,10 +177,13 @@ const CASES: Readonly<Record<string, readonly [ClusterObjects, RegExp]>> = {
   ],
 
   "a version has never been well": [crashing(DB_URL, same), /start \| tsctl service rollback web$/],
-  "a version has been well": [crashing(DB_URL, ranWell), /; it connects to db \| tsctl service logs --tail 50 web$/],
+  "a version has been well": [
+    crashing(DB_URL, ranWell),
+    /; it connects to db, so the fault may be there \| tsctl service logs --tail 50 web$/,
+  ],
   "a version that names no service has been well": [
     crashing([], ranWell),
-    /; it shares a network with cache, db \| tsctl service logs/,
+    /; it shares a network with cache, db, so the fault may be there \| tsctl service logs/,
   ],
   "the database of a new version fails": [
     crashing(DB_URL, same, (db) => restarting(db, EXIT)),

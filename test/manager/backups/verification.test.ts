@@ -20,7 +20,7 @@ test("a backup that cannot be restored fails, prunes nothing, and the next one k
   t.like(bad, { phase: Phase.FAILED, isClosed: true });
   t.is(
     bad.error,
-    `it cannot be restored: ${cause}; the damage will not affect the next backup, so make a new backup now`,
+    `the new backup was written, but is damaged and cannot be restored; ${cause}; the damage will not affect the next backup, so make a new backup now`,
   );
   t.deepEqual([world.status().last, world.count("prune"), world.volumes.nodesOf("db")], [good, 1, ["b"]]);
 

@@ -79,7 +79,7 @@ test("templates that would fail in a task are refused, where they are made or wh
   const { config } = await make("site", '{{secret "password"}} {{.Service.Labels.tier}}');
   const configs = [{ configId: config!.id, configName: "site", target: file("site") }];
   const create = (process: PartialProcess) => cluster.createService(withProcess(processService("web", 0), process));
-  const missing = "invalid template: site, line 1: secret: the task has no file password";
+  const missing = 'invalid template: site, line 1: secret: the service has no secret with the target "password"';
   await refusedAs(t, create({ configs }), status.INVALID_ARGUMENT, missing);
   const secrets = [await makeSecret(cluster, "password")];
   await refusedAs(t, create({ configs, secrets }), status.INVALID_ARGUMENT, /\.Service\.Labels has no key tier/);

@@ -156,7 +156,10 @@ test("a service that is removed and created again is told only of a volume that 
   t.deepEqual(found(world), []);
   t.is(await change(world, "app", {}), "");
   await world.remove("app");
-  t.regex(await change(world, "app", { volumes: ["rows"] }), /^volume data of an earlier service .* on node a$/);
+  t.regex(
+    await change(world, "app", { volumes: ["rows"] }),
+    /^this service does not mount volume data, which a removed service .* on node a$/,
+  );
   t.deepEqual(found(world, 365 * DAY_MS), ["data on a for app"]);
   await world.remove("app");
   t.is(await change(world, "app", { volumes: ["rows"] }), "");

@@ -78,7 +78,7 @@ const WARNINGS: readonly (readonly [string, Prepare, service: string, SpecDraft,
     NOTHING,
     "db",
     { update: { order: Order.START_FIRST } },
-    [/^start-first acts as stop-first, so that two tasks never write to volume data/],
+    [/^updates will use the order stop-first instead of start-first, so that two tasks never write to volume data/],
   ],
   [
     "start-first that is allowed",
@@ -114,14 +114,14 @@ const WARNINGS: readonly (readonly [string, Prepare, service: string, SpecDraft,
     (world) => world.remove("db").then(() => world.disks.get("a")!.clear()),
     "db",
     {},
-    [/^volume data was removed from node a; the volume starts empty$/],
+    [/^volume data was removed from node a; the service will start with a new, empty volume$/],
   ],
   [
     "a new volume while a node is down",
     (world) => world.setNode("c", "down"),
     "new",
     { volumes: ["other"] },
-    [/^node c did not report whether it has volume other; the volume starts empty$/],
+    [/^node c did not report whether it has volume other; the service will start with a new, empty volume$/],
   ],
 ];
 
@@ -166,7 +166,7 @@ test("no removal is advised for a volume that holds its data itself", async (t) 
 test("a volume that a prune has deleted is missed by the next deployment, unlike one that was removed by name", async (t) => {
   const world = await VolumeWorld.of(t, ["a"]);
   for (const [isPruned, warnings] of [
-    [true, ["volume data was deleted by a prune on node a; the volume starts empty"]],
+    [true, ["volume data was deleted by a prune on node a; the service will start with a new, empty volume"]],
     [false, []],
   ] as const) {
     await world.deploy("db");

@@ -60,7 +60,7 @@ const FAULTS: readonly Fault[] = [
         "only shop fails",
         (all) => all.length === 1 && all[0]!.command !== "tsctl why db",
       );
-      t.regex(problems[0]!.cause, /; it connects to db$/);
+      t.regex(problems[0]!.cause, /; it connects to db, so the fault may be there$/);
       t.is(problems[0]!.command, "tsctl service logs --tail 50 shop");
     },
   },

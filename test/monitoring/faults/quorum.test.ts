@@ -45,7 +45,7 @@ test.serial("why names two dead managers of three, also after a restart, and its
     await Promise.all(["host2", "host3"].map((host) => cluster.powerOff(host)));
 
     const lost = [
-      /no answer from the manager on host2, host3/,
+      /no answer from the managers on host2, host3/,
       /no task of db, queue can be reached/,
       /host1: alive; 1 task running/,
     ];
@@ -83,7 +83,7 @@ test.serial("why names a manager that hangs on a host that is alive", async (t) 
     // Nodes learn from the managers whom to gossip with.
     await untilSays(t, cluster, "net members", /host1 1\/1 alive/);
     cluster.pauseManager("host2");
-    const page = await untilSays(t, cluster, "why", /no answer from the manager on host2/, /host2: alive by gossip/);
+    const page = await untilSays(t, cluster, "why", /no answer from the managers? on host2/, /host2: alive by gossip/);
     const { output } = runSuggested(cluster, /ssh .*/.exec(page)![0]);
     t.regex(output, /manager.* did not respond/);
     cluster.continueManager("host2");

@@ -5,7 +5,7 @@ import { isDeploymentBy, type RuleMaker } from "../journal.js";
 
 /** What a warning about each kind of door says. */
 const WARNINGS: Readonly<Record<string, RegExp>> = {
-  path: /\/admin opens/,
+  path: /\/admin becomes less protected/,
   password: /password/,
   port: /opens? on all addresses/,
   tunnel: /loses its confinement/,

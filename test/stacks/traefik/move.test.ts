@@ -18,7 +18,7 @@ const ROUTER = [
   "traefik.http.routers.web.middlewares=auth",
   "traefik.http.services.web.loadbalancer.server.port=80",
 ];
-const WARNING = "route a.test has no counterpart of Traefik's middleware auth";
+const WARNING = "route a.test has no tswarm label that does the job of Traefik's middleware auth";
 
 test("a route without Traefik's password gets a warning, until the printed commands have run", async (t) => {
   const { socket } = await TestCluster.start(t, 0);

@@ -20,7 +20,10 @@ export function checkRedirects(
   const known = new Set(loopsOf(before).map(([, loop]) => loop));
   for (const [{ route, path }, loop] of loopsOf(routing)) {
     if (known.has(loop)) continue;
-    const exact = matchOf(path) === "exact" ? "" : `, or set ${routeLabel(route.name, "path-match")}=exact`;
+    const exact =
+      matchOf(path) === "exact"
+        ? ""
+        : `, or set ${routeLabel(route.name, "path-match")}=exact, which redirects only the exact path of the route`;
     throw invalidArgument(
       `label ${routeLabel(route.name, "redirect")}: the redirect would loop (${loop}); ` +
         `redirect to a URL that does not redirect back${exact}`,

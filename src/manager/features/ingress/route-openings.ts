@@ -22,17 +22,17 @@ const NO_RULES = RouteRules.fromPartial({});
 
 /** The ways in which rules admit more clients. Nobody can tell which of two passwords or login services is stricter, so another one does not count. */
 const LOSSES: readonly (readonly [text: string, isLost: (before: RouteRules, after: RouteRules) => boolean])[] = [
-  ["is no longer denied", (before) => before.denies === true],
+  ["no longer denies requests", (before) => before.denies === true],
   ["no longer asks for a password", (before, after) => Boolean(before.basicAuth && !after.basicAuth)],
   ["no longer asks for a login", (before, after) => Boolean(before.forwardAuth && !after.forwardAuth)],
   [
     "also admits clients that bypass the trusted proxies",
     (before, after) => Boolean(before.needsTrustedProxy && !after.needsTrustedProxy),
   ],
-  ["admits every address", (before, after) => before.allowed.length > 0 && after.allowed.length === 0],
-  ["admits more addresses", (before, after) => hasMore(before.allowed, after.allowed)],
+  ["admits clients from every address", (before, after) => before.allowed.length > 0 && after.allowed.length === 0],
+  ["admits clients from more addresses", (before, after) => hasMore(before.allowed, after.allowed)],
   [
-    "answers on more addresses of the nodes",
+    "can be reached on more of the nodes' IP addresses",
     ({ listenAddresses: before }, { listenAddresses: after }) => hasMore(before, after.length > 0 ? after : ALL),
   ],
 ];
@@ -55,7 +55,12 @@ export function openings(before: readonly ProxyRoute[], after: readonly ProxyRou
       if (!loss) continue;
       // The narrower of the two routes tells which requests are meant.
       const name = host + (was!.path.length > is!.path.length ? was : is)!.path;
-      found.set(name, { name, from: was!, serviceId: loss.serviceId, text: `route ${name} opens: it ${loss.text}` });
+      found.set(name, {
+        name,
+        from: was!,
+        serviceId: loss.serviceId,
+        text: `route ${name} becomes less protected: it ${loss.text}`,
+      });
     }
   }
   return [...found.values()];

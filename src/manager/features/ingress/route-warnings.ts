@@ -67,7 +67,7 @@ function bypasses(read: StoreReader, routes: readonly ProxyRoute[]): readonly Un
   const found = new Map<string, UnmetClaim>();
   for (const { serviceId, target, rules } of routes.flatMap(({ shares }) => shares)) {
     if (!bypassOf(read.get("service", serviceId)?.spec, target?.port, rules)) continue;
-    const text = `port ${target!.port} is also published, so clients can bypass the access rules of its route; remove the published port`;
+    const text = `port ${target!.port} is also published, so clients can bypass the HTTPS proxy, and with it the access rules of the service's route; remove the published port`;
     found.set(serviceId, { serviceId, text });
   }
   return [...found.values()];

@@ -94,11 +94,14 @@ export function checkDnsSecret(read: StoreReader, { provider, secret }: DnsSetti
     );
   }
   const wanted = DNS_PROVIDERS.get(provider)!.wrongCredential(credential);
-  if (wanted) throw invalidArgument(`secret ${secret} must hold ${wanted}; create another secret`);
+  if (wanted)
+    throw invalidArgument(
+      `the secret "${secret}" must hold ${wanted}; create a secret with that content, and name the new secret in --dns-secret`,
+    );
   const { service } = serviceGiven(read, [secret], (spec) => secretsOfTask(read, spec?.task)) ?? {};
   if (service === undefined) return;
   throw failedPrecondition(
-    `cannot use secret ${secret} for the DNS provider, because the secret has been given to service ${service}; the DNS provider's credentials must stay on the managers; ` +
+    `cannot use the secret "${secret}" for the DNS provider, because the secret has been given to service ${service}; the DNS provider's credentials must stay on the managers, but a service's secrets are sent to the nodes that run its tasks; ` +
       "create a separate secret for the DNS provider",
   );
 }
@@ -122,7 +125,7 @@ export function checkDnsSecretRemoval(read: StoreReader, name: string): readonly
   if (!isDnsSecret(read, name)) return [];
   throw invalidArgument(
     `secret '${name}' is in use by the DNS provider of the HTTPS proxy; ` +
-      'choose another secret with "tsctl ingress enable --dns-secret", or clear --dns-provider',
+      `to remove all DNS settings, run "tsctl ingress enable --dns-provider ''"; to switch to another secret instead, run "tsctl ingress enable --dns-secret NAME"`,
     { kind: "in-use" },
   );
 }

@@ -192,7 +192,7 @@ export function accountFailure(account: AcmeAccount, { email }: IngressSettings)
 }
 
 function notPublic(host: string): CertificateProblem {
-  const remedy = `set the label ${HTTP_CERTIFICATE_LABEL} to private, or to secret:NAME`;
+  const remedy = `set the label ${HTTP_CERTIFICATE_LABEL} to private for a certificate from the cluster's private CA, or to secret:NAME for your own certificate in a secret`;
   return problemOf(
     Cause.CERTIFICATE_REFUSED,
     `${host} is not a public name, so Let's Encrypt cannot certify it`,

@@ -90,7 +90,7 @@ export function restorableRelease(read: StoreReader, stack: string, number: numb
     if (servicesOf(read, stack).length === 0) throw notFound(`no such stack: ${stack}`);
     const what = wanted
       ? `release ${wanted}`
-      : `earlier release${releases.some(({ doubt }) => doubt) ? " that converged" : ""}`;
+      : `earlier release${releases.some(({ doubt }) => doubt) ? " that is known to have run successfully" : ""}`;
     throw notFound(`the stack ${stack} has no ${what}; to list its releases, run "tsctl stack history ${stack}"`);
   }
   const obstacle = obstacleOf(read, release, releases, name);

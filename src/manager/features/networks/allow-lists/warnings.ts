@@ -59,7 +59,7 @@ function absentNodes({ spec, stored }: ServiceWrite, read: StoreReader): readonl
   const [first, ...more] = label ? read.all("node").filter(({ status }) => status?.state === NodeState.DOWN) : [];
   if (!first) return [];
   const nodes = `node ${hostnameOf(first)}${more.length > 0 ? ` and ${more.length} more` : ""}`;
-  return [`the new ${label} is not enforced on ${nodes} until tswarmd runs there again`];
+  return [`the new value of the label ${label} is not enforced on ${nodes} until tswarmd runs there again`];
 }
 
 /** A node that cannot enforce a list does not open the list's ports, not even to the clients in it. */
@@ -68,12 +68,12 @@ function closingNodes({ spec, stored }: ServiceWrite, read: StoreReader): readon
   const lacking = ports.length > 0 ? read.all("node").filter(lacksLists) : [];
   const byRemedy = groupBy(lacking, ({ description }) =>
     hasFeature(description, "allow-list-labels")
-      ? "the list needs nf_tables there"
-      : 'the list needs tswarm 0.6.0 or later there; to upgrade, run "tsctl upgrade"',
+      ? "to enforce the label, a node needs nf_tables"
+      : 'to enforce the label, a node needs tswarm 0.6.0 or later; to upgrade, run "tsctl upgrade"',
   );
   return [...byRemedy].map(
     ([remedy, nodes]) =>
-      `label ${ALLOW_FROM_LABEL} closes ${portsText(ports)} on ${hostnamesText(nodes)} even for allowed clients; ${remedy}`,
+      `label ${ALLOW_FROM_LABEL} closes ${portsText(ports)} on ${hostnamesText(nodes)} even for allowed clients; a node that cannot enforce the label refuses all clients instead; ${remedy}`,
   );
 }
 
@@ -102,7 +102,7 @@ function openRoute({ serviceId, spec, stored }: ServiceWrite, read: StoreReader)
   );
   if (!route) return [];
   return [
-    `label ${ALLOW_FROM_LABEL} does not apply to route ${route.host}${route.path}; ` +
-      "list the route's clients in the label tswarm.http.allow",
+    `label ${ALLOW_FROM_LABEL} does not apply to route ${route.host}${route.path}, so the HTTPS proxy admits clients from every address; ` +
+      "to restrict the route too, list the allowed addresses in the label tswarm.http.allow",
   ];
 }

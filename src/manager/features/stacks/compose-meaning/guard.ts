@@ -17,7 +17,7 @@ export function keepMeaning({ spec, stored }: ServiceWrite, read: StoreReader): 
   if (conflict) throw failedPrecondition(conflict);
   if (isCompose && containerOf(spec.task) && hasContainerLabel(stored?.spec) && !hasContainerLabel(spec))
     throw failedPrecondition(
-      `the container label ${MEANING_LABEL} cannot be removed; a service that "tsctl up" has deployed needs this label`,
+      `the container label ${MEANING_LABEL} cannot be removed; a service that "tsctl up" has deployed needs this label; repeat the update without removing the label`,
     );
 }
 

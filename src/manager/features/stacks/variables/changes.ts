@@ -30,7 +30,7 @@ export function withChanges(
   const replaced = changed.flatMap(([name]) => (storedValue(name) === undefined ? [] : name));
   if (onlyAdds && replaced.length > 0) {
     throw failedPrecondition(
-      `nothing was stored, because the cluster has other values for ${firstFew(replaced, 5)}; the stored values may be newer than yours; remove these variables from the file, or add --replace`,
+      `nothing was stored, because the cluster has other values for ${firstFew(replaced, 5)}; the stored values may be newer than yours; to keep the stored values, remove these variables from your file; to overwrite the stored values, add --replace`,
     );
   }
   if (changed.length + removedNames.length === 0) return stored;

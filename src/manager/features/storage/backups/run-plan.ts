@@ -115,7 +115,7 @@ function afterCheck(run: BackupRun, damage: Damage | undefined, nowMs: number): 
   if (!damage) return passed;
   if (!damage.snapshotIds.includes(run.snapshot!.id)) return withWarnings(passed, damageText(damage));
   const remedy = damage.remedy || "the damage will not affect the next backup, so make a new backup now";
-  const error = `it cannot be restored: ${damage.cause}; ${remedy}`;
+  const error = `the new backup was written, but is damaged and cannot be restored; ${damage.cause}; ${remedy}`;
   return { ...inPhase(run, Phase.FAILED, nowMs), error, isRepaired: !damage.remedy };
 }
 

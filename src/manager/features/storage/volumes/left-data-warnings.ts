@@ -49,7 +49,7 @@ export function leftWarnings(change: SpecChange, read: StoreReader): readonly st
     return earlierVolumes(change, read).flatMap((name) => {
       const nodeIds = kept.has(name) ? [] : nodesWithFiles(name, survey, read);
       if (nodeIds.length === 0) return [];
-      return `volume ${name} of an earlier service with this name is not mounted; its data stays on ${nodesText(nodeIds, read)}`;
+      return `this service does not mount volume ${name}, which a removed service of the same name used; the data in that volume stays on ${nodesText(nodeIds, read)}`;
     });
   }
   return [

@@ -163,7 +163,7 @@ function dataWarning(volume: TriedVolume, service: Service, read: StoreReader): 
     return { kind: "missing", warning: `volume ${name} is missing on node ${holder}, so no task can start: ${advice}` };
   }
   if (pin.copies.length > 0) return undefined;
-  const start = holder ? `the copy on node ${holder} is used` : "the volume starts empty";
+  const start = holder ? `the copy on node ${holder} is used` : "the service will start with a new, empty volume";
   if (before?.hasData && nodeId !== before.nodeId)
     return `volume ${name} was removed from node ${before.nodeName}; ${start}`;
   const prunedOn = before?.nodeId || holder ? undefined : prunedFrom(read, name);

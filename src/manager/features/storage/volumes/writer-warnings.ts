@@ -37,10 +37,10 @@ export function writerWarnings(service: Service, stored: Service | undefined, re
 function orderWarning(service: Service, served: string | undefined, read: StoreReader): string | undefined {
   if (!startsFirst(service) || (served === undefined && !isExclusive(read, service, 1))) return undefined;
   if (atMostOneSetting(service.spec))
-    return `start-first acts as stop-first, because the label ${AT_MOST_ONE_LABEL} forbids running the old and the new task at once`;
+    return `updates will use the order stop-first instead of start-first, because the label ${AT_MOST_ONE_LABEL} forbids running the old and the new task at once`;
   const name = served ?? writtenPins(read, service, 1)[0]?.name;
   const exemption = served === undefined ? `; to allow two writers, set the label ${AT_MOST_ONE_LABEL}=false` : "";
-  return `start-first acts as stop-first, so that two tasks never write to volume ${name} at once${exemption}`;
+  return `updates will use the order stop-first instead of start-first, so that two tasks never write to volume ${name} at once${exemption}`;
 }
 
 function surplusWarning({ id, spec }: Service): string | undefined {

@@ -35,6 +35,8 @@ export const BUDGETS: Feature = {
 /** @throws StatusError (INVALID_ARGUMENT) */
 function refuseJobs({ spec, stored }: ServiceWrite): void {
   if (isJob(spec) && hasBudget(spec) && !hasBudget(stored?.spec)) {
-    throw invalidArgument(`${LABELS} is for services that keep running, and this is a job; remove the label`);
+    throw invalidArgument(
+      `a job cannot have ${LABELS}; these labels are for services that keep running; remove them from the job`,
+    );
   }
 }
