@@ -25,7 +25,7 @@ export async function warnOfNodeChange(
 ): Promise<void> {
   if (isDrained(node)) return;
   const changed = { ...node, spec };
-  const cause = `the ${isDrained(changed) ? "drain" : "change"} of ${nodeName(node)}`;
+  const cause = `the ${isDrained(changed) ? "drain of" : "update of node"} ${nodeName(node)}`;
   await warn(invocation, connection, await servicesWithoutBudget(connection), (service, view) => {
     const isHere = ({ nodeId }: Task) => nodeId === node.id;
     if (!view.tasksOf(service.id).some(isHere) || (!isDrained(changed) && fits(service.spec, changed)))

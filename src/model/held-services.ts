@@ -14,5 +14,5 @@ export function outdatesState(held: HeldService, mayChangeSecrets: boolean): boo
 export function holdText({ name, stack, isOfProject }: HeldService, outcome: string): string {
   const release = `accept the recovered settings with "${tsctl("recovery release", stack || name)}"`;
   const deploy = stack && `deploy your newest files with "tsctl ${isOfProject ? "up" : "stack deploy"}", or `;
-  return `service ${name} is held since the cluster was recovered (its recovered settings may be out of date), so ${outcome}; see "tsctl why" for the reason; then ${deploy}${release}`;
+  return `service ${name} is held since the cluster was recovered, so ${outcome}; while a service is held, tswarm leaves its tasks as they are, because the recovered settings may be older than what the nodes run; see "tsctl why" for details; to end the hold, ${deploy}${release}`;
 }

@@ -9,7 +9,7 @@ import { unguardedCheckWarning } from "./readiness/postgres-checks.js";
 import { settingsWithoutEffect } from "./without-effect.js";
 import { containerOf } from "./workload.js";
 
-const NO_PORTS = `label ${ALLOW_FROM_LABEL} has no effect, as the service publishes no port; to keep other tasks out, use separate networks`;
+const NO_PORTS = `label ${ALLOW_FROM_LABEL} has no effect, as the service publishes no port; the label does not restrict connections from other services; to keep another service out, do not attach both to the same network`;
 
 /**
  * Returns a line for each warning that is new.

@@ -84,7 +84,7 @@ function* ofNetworks(spec: ServiceSpec, networks: readonly Network[]): Iterable<
       yield `port ${targetText(port)} is not published in host mode; use the task's address on network ${lan}, or ingress mode`;
     }
     if (isCutOff) {
-      yield `port ${targetText(port)} is not published, because all networks of the service are internal; add a network that is not internal, or use ingress mode`;
+      yield `port ${targetText(port)} is not published, because all networks of the service are internal; add a network that is not internal, or publish the port in ingress mode instead of host mode`;
     }
   }
 }

@@ -212,7 +212,10 @@ test("a deployment warns when it drops a list, also by renaming the service", as
   await run(deploy({ db: db({ [FROM]: "10.0.0.1:5432", [TO]: "none" }) }));
   t.regex((await run(deploy({ db: db({ [FROM]: "10.0.0.1:5432" }) }))).stderr, /label tswarm.allow-to is removed/);
   const { stderr } = await run(deploy({ pg: db({}) }, "--prune"));
-  t.regex(stderr, /service shop_pg: compared with service shop_db, label tswarm.allow-from is removed: port 5432/);
+  t.regex(
+    stderr,
+    /service shop_pg: a port that it takes over from service shop_db becomes less restricted, because label tswarm.allow-from is removed: port 5432/,
+  );
 });
 
 test("a deployment that undoes itself keeps the narrower list", async (t) => {
@@ -236,7 +239,7 @@ test("every client explains that a leader of 0.6.0 knows no names", async (t) =>
   const { cluster, run, deploy } = await startShop(t);
   await report(cluster, 1, WITHOUT_NAMES);
   const change = { current: undefined, spec: database({ [TO]: "host-gateway" }) };
-  const message = /a host name or host-gateway in the label tswarm.allow-to .* upgrade \S+ (managers )?first/;
+  const message = /the use of host names or host-gateway in the label tswarm.allow-to .* upgrade \S+ (managers )?first/;
   await t.throwsAsync(checkChange(cluster.connect(t), change, { declaredVolumes: async () => [] }), { message });
   await run(`${CREATE} --allow-to public`);
   for (const line of [
@@ -255,7 +258,7 @@ test("a write warns of a new name, of a wildcard that ends connections, and of n
   t.notRegex(await stderr(deploy(web("a.example:443"))), /allow-to/);
   const wildcard = await stderr(deploy(web("*.example:443")));
   t.regex(wildcard, /allow-to is widened: .* such as \*.example at port 443/);
-  t.regex(wildcard, /\*.example allows an address only after a task has looked it up/);
+  t.regex(wildcard, /\*.example end now.* only after a task has asked DNS for that host/s);
   const pages = cluster.manager.store.view((read) => CHANGES.pages.all(read));
   t.is(pages.flatMap(({ events }) => events).filter(({ action }) => action === "open").length, 1);
   t.regex(await stderr(deploy(web("*.example:443", { cap_add: ["NET_ADMIN"] }))), /allow no connections, .* NET_ADMIN/);

@@ -219,7 +219,7 @@ test("only a host-mode port that reaches no task causes a warning", async (t) =>
   peer.networks = [{ ...SHOP, spec: { ...SHOP.spec!, internal: true } }];
   t.is(
     oneLine((await publish("host")).stderr),
-    "tsctl: warning: port 80 is not published, because all networks of the service are internal; add a network that is not internal, or use ingress mode\n",
+    "tsctl: warning: port 80 is not published, because all networks of the service are internal; add a network that is not internal, or publish the port in ingress mode instead of host mode\n",
   );
   t.is((await publish("ingress")).stderr, "");
   t.is((await publish("host", "-p", "9001:80")).stderr, "");

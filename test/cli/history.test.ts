@@ -65,7 +65,10 @@ test("events and revisions tell who changed what, and never a variable's value",
   t.like(await run("events", "--since", "1m", "--until", "1h"), { status: 2, stdout: "" });
   const unknown = await run("service", "history", "web", "--revision", "3");
   t.is(unknown.status, 1);
-  t.regex(oneLine(unknown.stderr), /^tsctl: service web has no revision 3; the history keeps 1, 2$/m);
+  t.regex(
+    oneLine(unknown.stderr),
+    /^tsctl: service web has no revision 3; its history has only these revisions: 1, 2$/m,
+  );
 });
 
 test("a rollback to a revision keeps a migration's hold, and restarts no task for a forced update", async (t) => {

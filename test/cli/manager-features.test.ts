@@ -158,7 +158,7 @@ test("a preference for the same node gets a warning where an earlier release ign
   t.is(status, 0);
   t.regex(
     oneLine(stderr),
-    /prefer is unknown to tswarm on host1, so it has no effect on any node; run "tsctl upgrade"/,
+    /tswarm on host1 is too old for .*prefer, so the label has no effect on any node .*; to upgrade the nodes, run "tsctl upgrade"/,
   );
   t.notRegex((await run("service update --detach --label-add a=b old")).stderr, /prefer/);
 });

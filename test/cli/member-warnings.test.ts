@@ -18,8 +18,9 @@ type T = ExecutionContext<Context>;
 
 const HOST3 = Node.fromPartial({ ...HOST2, id: id("n3"), description: { hostname: "host3" } });
 const APART = [HOST1, HOST2, HOST3];
-const REMEDY = "; to keep a quorum, give db the label tswarm.max-unavailable=1";
-const AWAY = "member db.3 is starting, and";
+const REMEDY =
+  "; if these tasks form a replicated database, that database may lose its quorum; to let only one task be down at a time, give service db the label tswarm.max-unavailable=1";
+const AWAY = "task db.3 is starting, and";
 
 interface Setting {
   readonly on?: readonly Node[];
@@ -68,13 +69,13 @@ const CASES: readonly (readonly [string, Setting, string?])[] = [
   [`${DRAIN} host3`, ONE_AWAY],
   [`${DRAIN} host1`, ONE_AWAY, `${AWAY} the drain of host1 also stops db.1`],
   [`${DRAIN} --move-volumes host1`, ONE_AWAY, `${AWAY} the drain of host1 also stops db.1`],
-  [`${DRAIN} host2`, { on: [HOST1, HOST2, HOST2] }, "the drain of host2 stops the members db.2, db.3 together"],
-  [`${DRAIN} host2 host3`, {}, "the drain of host3 stops the members db.2, db.3 together"],
+  [`${DRAIN} host2`, { on: [HOST1, HOST2, HOST2] }, "the drain of host2 stops the tasks db.2, db.3 together"],
+  [`${DRAIN} host2 host3`, {}, "the drain of host3 stops the tasks db.2, db.3 together"],
   ["node update --availability pause host1", ONE_AWAY],
   [
     "node update --label-rm zone host1",
     { on: [HOST1, HOST1, HOST1] },
-    "the change of host1 stops the members db.1, db.2, db.3 together",
+    "the update of node host1 stops the tasks db.1, db.2, db.3 together",
   ],
   [`${UPDATE} --force`, {}],
   [`${UPDATE} --label-add a=b`, ONE_AWAY],
@@ -86,8 +87,8 @@ const CASES: readonly (readonly [string, Setting, string?])[] = [
   [`${UPDATE} --env-add A=1`, { ...ONE_AWAY, labels: { "tswarm.group": "db" } }],
   [`${UPDATE} --force`, ONE_AWAY, `${AWAY} the update also stops db.1, db.2`],
   [`${UPDATE} --constraint-add node.hostname!=host2`, ONE_AWAY, `${AWAY} the update also stops db.2`],
-  [`${UPDATE} --env-add A=1 --update-parallelism 2`, {}, "the update stops the members db.1, db.2, db.3, 2 at a time"],
-  [`${UPDATE} --force --update-parallelism 0`, {}, "the update stops the members db.1, db.2, db.3 together"],
+  [`${UPDATE} --env-add A=1 --update-parallelism 2`, {}, "the update stops the tasks db.1, db.2, db.3, 2 at a time"],
+  [`${UPDATE} --force --update-parallelism 0`, {}, "the update stops the tasks db.1, db.2, db.3 together"],
   ["service rollback -d db", {}],
   ["service rollback -d db", ONE_AWAY, `${AWAY} the rollback also stops db.1, db.2`],
   ["volume move -d data1 --to host2", {}],
@@ -125,9 +126,6 @@ test("a deployment warns of members that it stops together, and --strict lets it
   t.deepEqual(await deploy(1), []);
   t.deepEqual(
     (await deploy(2)).map((line) => line.split(";")[0]),
-    [
-      "the update stops the members app_db.1, app_db.2 together",
-      "the deployment stops app_e1, app_e2, app_e3 together",
-    ],
+    ["the update stops the tasks app_db.1, app_db.2 together", "the deployment stops app_e1, app_e2, app_e3 together"],
   );
 });

@@ -256,6 +256,6 @@ test("a manager without releases is named as the reason", async (t) => {
   for (const command of ["history", "rollback"]) {
     const { status, stderr } = await execute(["-s", peer.socket, "stack", command, "shop"]);
     t.is(status, 1);
-    t.regex(oneLine(stderr), /^tsctl: .* keeps no releases; upgrade all managers first\n$/);
+    t.regex(oneLine(stderr), /^tsctl: .* does not record the deployments of stacks; upgrade all managers first\n$/);
   }
 });

@@ -38,8 +38,8 @@ async function withLan(t: ExecutionContext) {
 
 const NIGHTLY = "-l tswarm.schedule=@daily --mode";
 for (const [flags, reason] of [
-  ["--network lan", /lack the network configuration wired/],
-  [`${NIGHTLY} replicated-job --network lan`, /lack the network configuration wired/],
+  ["--network lan", /lack the network configuration named wired/],
+  [`${NIGHTLY} replicated-job --network lan`, /lack the network configuration named wired/],
   [`${NIGHTLY} replicated-job --constraint node.hostname==host2`, /constraints not satisfied/],
   [`${NIGHTLY} global-job --constraint node.hostname==host2`, /constraints not satisfied/],
 ] as const) {

@@ -217,7 +217,7 @@ test("with -p, a mistake in the files does not keep a project from being listed"
   t.is((await tsctl("ps")).status, 2);
   const { status, stderr } = await tsctl("ps -p shop");
   t.is(status, 0, stderr);
-  t.regex(stderr, /the files are not used: .*compose\.yaml/);
+  t.regex(stderr, /the command continues without them: .*compose\.yaml/);
 });
 
 test("short names work below the project's folder, and not elsewhere", async (t) => {

@@ -137,7 +137,11 @@ test("wrong command lines, and a leader of an earlier release, get one line", as
     ["service update -d --at-most-one web", 1, /tswarm.at-most-one=true is not possible .* upgrade all managers/],
     ["service update -d --publish-add 127.0.0.1:5432:5432 web", 1, /on one address is not possible/],
     ["service create -d --publish 127.0.0.1:5432:5432 -- true", 1, /on one address is not possible/],
-    ["service update -d --label-add tswarm.backup.schedule=@daily web", 1, /a label of backups is not possible/],
+    [
+      "service update -d --label-add tswarm.backup.schedule=@daily web",
+      1,
+      /the use of tswarm\.backup\.\* labels is not possible/,
+    ],
     ["service update -d --pre-start migrate web", 1, /tswarm.pre-start is not possible/],
   ];
   for (const [line, status, message] of cases) {

@@ -183,7 +183,7 @@ test("changes of a node say what they strand, and succeed", async (t) => {
   );
   t.regex(
     await warnings("rm --force host1"),
-    /^volume idle .*\nvolume rows .* stays pinned.*\n.*volume release.*\n.*may still be writing data for services db, web; .*\n$/,
+    /^volume idle .*\nvolume rows .* stays on the removed node.*\n.*volume release.*\n.*may still be writing data for services db, web; .*\n$/,
   );
 });
 

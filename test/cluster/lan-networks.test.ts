@@ -72,9 +72,9 @@ test.serial("a task has an address in the LAN beside its overlay, on a node with
     docker("host1", "network create -d macvlan --scope swarm --config-from lan-config lan");
     deploy("home", STACK);
     const isExplained = () =>
-      /no node has the network configuration lan-config/.test(tasks(cluster, "home_hub")[0]?.error ?? "");
+      /no node has the network configuration named lan-config/.test(tasks(cluster, "home_hub")[0]?.error ?? "");
     await cluster.until("the task says what it waits for", isExplained);
-    t.regex(cluster.outcome(["why", "home_hub"]).stdout.replace(/\s+/g, " "), /network configuration lan-config/);
+    t.regex(cluster.outcome(["why", "home_hub"]).stdout.replace(/\s+/g, " "), /network configuration named lan-config/);
 
     docker(
       "host2",

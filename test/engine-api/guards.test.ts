@@ -73,7 +73,7 @@ for (const [keys, what] of [
   withDocker(`docker takes ${what} only when that is meant, and tsctl brings it back`, async (t) => {
     const { docker, deploy, tsctl, service, openings } = await start(t);
     const [key] = Object.keys(keys);
-    const warning = `service shop_app: it loses ${what}`;
+    const warning = `service shop_app: the change removes ${what}, so the service is less protected`;
     const count = (text: string) => text.split(warning).length - 1;
     await tsctl(await deploy(stack(keys)));
     const { spec } = service("app");
@@ -108,7 +108,7 @@ test.serial(
       { message },
     );
 
-    t.regex(await tsctl("service rollback shop_app"), /it loses its confinement/);
+    t.regex(await tsctl("service rollback shop_app"), /the change removes its confinement/);
     await tsctl(await deploy(stack(SIDECAR)));
     const undo = { serviceId: id, serviceVersion: service("app").meta?.version, spec, restoredSpecVersion };
     await cluster.call(ServiceImagesService.update, ServiceWrite.fromPartial(undo));
@@ -181,7 +181,9 @@ for (const [name, admin, site, claim] of [
 test.serial("a port that opens on all addresses is an event", async (t) => {
   const { deploy, tsctl, openings } = await start(t);
   for (const port of ["127.0.0.1:81:80", "81:80"]) await tsctl(await deploy({ app: { image, ports: [port] } }));
-  t.deepEqual(openings(), ["service shop_app: port 81/tcp, so far only on 127.0.0.1, opens on all addresses"]);
+  t.deepEqual(openings(), [
+    "service shop_app: port 81/tcp, which was published only on 127.0.0.1, opens on all addresses",
+  ]);
 });
 
 withDocker("docker deploys a renamed database only with --prune", async (t) => {

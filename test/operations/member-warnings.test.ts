@@ -60,7 +60,7 @@ const CASES: readonly (readonly [string, readonly ReplacedService[], string | un
 for (const [what, services, names] of CASES) {
   test(`a deployment ${names ? "warns" : "does not warn"} of ${what}`, (t) => {
     const remedy =
-      "if these services are members of one replicated database, give them all the same label tswarm.group under deploy.labels";
+      "if these services are members of one replicated database, that database may lose its quorum; to stop only one service at a time, give all of them the same label tswarm.group=NAME under deploy.labels";
     t.deepEqual(groupWarnings(services), names ? [`the deployment stops ${names} together; ${remedy}`] : []);
   });
 }

@@ -188,7 +188,7 @@ test("a service runs what was built, what it has, or what was pushed", (t) => {
   }
   t.throws(() => chooseOwnImages(load(alone), { ...NOTHING, kept: limited }), { message: /add --build$/ });
   t.deepEqual(chooseOwnImages(load("web: { build: ., image: app }"), NOTHING).warnings, [
-    '"build:" has no effect without --build (web)',
+    'the key "build:" of web is ignored; to build images, add --build',
   ]);
 });
 

@@ -165,7 +165,7 @@ services:
 networks: { host: { external: true }, vault: { internal: true } }
 `);
   t.deepEqual(stack.warnings.toSorted(), [
-    "service db: port 80 is not published, because all networks of the service are internal; add a network that is not internal, or use ingress mode",
+    "service db: port 80 is not published, because all networks of the service are internal; add a network that is not internal, or publish the port in ingress mode instead of host mode",
     "service web: aliases have no effect, because network host has no service discovery",
   ]);
 });

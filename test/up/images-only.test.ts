@@ -71,7 +71,7 @@ test("what is more than a change of images is refused, with what to do", async (
   write({ "compose.yaml": composeFile("2", "cache: { image: cache }") });
   t.regex(
     oneLine(await pipeline("--images-only", 1)),
-    /shop_cache does not exist.*deploy once without that flag, from a login with full access/,
+    /shop_cache does not exist.*deploy once without --images-only, from a login with full access/,
   );
   t.regex(await pipeline("--images-only --follow data", 2), /--follow: cannot be combined with --images-only/);
   t.regex(await pipeline("--images-only --remove-orphans", 2), /--remove-orphans: cannot be combined/);
@@ -84,7 +84,10 @@ test("what is more than a change of images is refused, with what to do", async (
   write({ ...PRIVATE, "compose.yaml": composeFile("2").replace("PASSWORD=", "OTHER=") });
   t.regex(await pipeline("", 1), /--images-only/);
   write({ "compose.yaml": composeFile("2") });
-  t.regex(oneLine(await pipeline("db", 1)), /; with a limited certificate, add --images-only\n$/);
+  t.regex(
+    oneLine(await pipeline("db", 1)),
+    /; if your client certificate is limited, add --images-only, which .* nothing else\n$/,
+  );
   t.deepEqual(images(), ["db:1", "web:1"]);
 
   write({ "swarm.yaml": "services: { web: { image: web:1 } }" });

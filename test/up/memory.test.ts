@@ -136,7 +136,7 @@ test("a folder on which no task has run is not missed, unlike one of 0.5.0, of a
   await writePaths(connection, "shop", await findPathsConfig(connection, "shop"), { paths: [unpinned] });
   t.regex(
     oneLine(await up("", 1)),
-    /\/srv\/shop\/data, which is no longer pinned to its node; run "tsctl volume pin \S+ --node host1"/,
+    /\/srv\/shop\/data on node host1, but .*; to use that data again, run "tsctl volume pin \S+ --node host1"/,
   );
   await up("--allow-empty-volumes");
 });
@@ -169,7 +169,7 @@ test("up switches a running service to the mount of an override only with a flag
   const files = `-f ${override({ volumes: ["${DIR:-other}:/data"] })}`;
   t.regex(
     oneLine(await up(files, 1)),
-    /shop_db has volume shop_dir--data at \/data, and would get volume shop_other instead; the cause is the mount in \S+override.yaml:1, .*; to keep the present data, remove that mount; .* add --accept-overrides/,
+    /shop_db has volume shop_dir--data at \/data, and would get volume shop_other instead; the cause is the mount in \S+override.yaml:1, .*; to keep using the present data, remove that mount from the file; .* add --accept-overrides/,
   );
   t.regex(await up(`${files} --strict`, 0, { DIR: "./data" }), /nothing to change/);
   await down();
@@ -185,14 +185,18 @@ test("stack deploy applies the :ro and the logging that 0.5.0 lost only with a f
   const { cluster, deploy, run, folder, override, service } = await start(t, { volumes: ["data:/data"], logging });
   await deploy("");
   const files = `-c ${override({ volumes: ["${DIR:-data}:/data:ro"], logging: { driver: "${LOG:-local}" } })}`;
-  const refusal = /has volume shop_data at \/data, and would get volume shop_data \(read-only\) instead; /;
+  const refusal =
+    /has volume shop_data at \/data, and would get volume shop_data \(read-only\) instead; .*; to apply the mount, add /;
   t.regex(oneLine(await deploy(files, 1)), refusal);
   t.regex(oneLine(await run(`stack diff --resolve-image never -c ${folder}/compose.yaml ${files}`)), refusal);
   await cluster.updateService(service().id, (spec) => ({
     ...spec,
     task: { ...spec.task!, logDriver: { name: "local", options: {} } },
   }));
-  t.regex(await deploy(files, 1), /would gain the logging options that are set in the files before \S+override.yaml:1/);
+  t.regex(
+    await deploy(files, 1),
+    /would gain logging options from the Compose files that \S+override.yaml:1 overrides/,
+  );
   await deploy(`${files} --accept-overrides`);
   const { spec } = service();
   t.deepEqual(

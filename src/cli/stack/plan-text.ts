@@ -34,7 +34,7 @@ export function driftLines({ drift, stack }: StackPlan): readonly string[] {
 
 /** Returns a line for each service in which keys for rights take effect. */
 export function rightsLines(rights: readonly NewRight[]): readonly string[] {
-  return rightsTexts(rights).map((text) => `newly in effect: ${text}`);
+  return rightsTexts(rights).map((text) => `the deployment changes what containers may do: ${text}`);
 }
 
 /** Returns a line for each paused job, which the deployment leaves paused or resumes. */

@@ -165,8 +165,15 @@ async function ask(answers: Answers, { name, reason, choices }: PathQuestion): P
   return choice;
 }
 
+const PURPOSES: Readonly<Record<PathDecision, string>> = {
+  follow: "send that content to the cluster at each deployment",
+  "copy-once": "copy that content into the new volume only once",
+  "start-empty": "leave that content out of the volume",
+};
+
 function refusalOf({ name, reason, choices }: PathQuestion): string {
-  return `${name} ${reason}; add ${choices.map((one) => `--${one} ${quote(name)}`).join(" or ")}`;
+  const offers = choices.map((one) => `to ${PURPOSES[one]}, add --${one} ${quote(name)}`);
+  return `${name} ${reason}; ${offers.join("; ")}`;
 }
 
 function pathsText(lines: readonly PathLine[]): string {

@@ -115,7 +115,9 @@ async function readFiles(
     return { project, section };
   } catch (error) {
     if (!(error instanceof UsageError) || !flags.has("--project-name") || flags.has("--file")) throw error;
-    printWarnings(invocation.terminal, [`the files are not used: ${error.message}`]);
+    printWarnings(invocation.terminal, [
+      `the Compose files cannot be read, so the command continues without them: ${error.message}`,
+    ]);
     return {};
   }
 }

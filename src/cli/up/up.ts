@@ -261,6 +261,8 @@ Examples:
   run: (given) =>
     up(given).catch((error: unknown) => {
       if (!hasStatus(error, Status.PERMISSION_DENIED) || given.flags.imagesOnly) throw error;
-      throw new CommandError(`${(error as Error).message}; with a limited certificate, add --images-only`);
+      throw new CommandError(
+        `${(error as Error).message}; if your client certificate is limited, add --images-only, which deploys new images and changes nothing else`,
+      );
     }),
 };

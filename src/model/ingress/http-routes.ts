@@ -230,10 +230,12 @@ function checkTogether(routes: readonly HttpRoute[]): void {
         if (owner !== route)
           throw refuse("path", `${other} already serves ${host + path}; give this route another path or host`);
         if (!redirectsToItself(route, host, path)) continue;
-        const exact = route.redirect?.location.endsWith(`${path}/`) ? ", with path-match=exact" : "";
+        const exact = route.redirect?.location.endsWith(`${path}/`)
+          ? ", and set that route's label path-match to exact"
+          : "";
         throw refuse(
           "redirect",
-          `${host + path} would redirect to itself; give the redirect a route of its own${exact}`,
+          `${host + path} would redirect to itself; the target of the redirect must be served by another route, so put the redirect on a separate route${exact}`,
         );
       }
     }
@@ -420,7 +422,9 @@ export function parsePath(text: string, label = HTTP_PATH_LABEL, match: PathMatc
   const isSegment = (segment: string) => PATH_SEGMENT.test(segment) && segment !== "." && segment !== "..";
   if (root !== "" || segments.length === 0 || !segments.every(isSegment) || path.length > MAX_PATH_LENGTH) {
     const form = `up to ${MAX_PATH_LENGTH} letters, digits and . _ ~ - /`;
-    const sign = /[*$]$/.test(text) ? "; to change how the path matches, use path-match" : "";
+    const sign = /[*$]$/.test(text)
+      ? "; a path cannot end in * or $, so remove that sign; instead, set the route's label path-match to starts-with (for *) or to exact (for $)"
+      : "";
     throw badValue(label, text, `a path prefix such as /api, of ${form}${sign}`);
   }
   return markedPath(text, match);

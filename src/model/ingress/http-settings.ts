@@ -197,7 +197,7 @@ export function restrictsAccess(settings: HttpSettings): boolean {
 
 /** "none" reads as "nobody". @param prefix what precedes the keys where they are written */
 export function allowNoneWarning(prefix: string): string {
-  return `${prefix}allow=none switches the address list off, and admits every address; to admit nobody, set ${prefix}deny=true`;
+  return `${prefix}allow=none means that there is no restriction by client address, so it admits every address; to admit nobody, set ${prefix}deny=true`;
 }
 
 export function corsOf(settings: HttpSettings): Cors | undefined {

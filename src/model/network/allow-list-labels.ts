@@ -33,7 +33,7 @@ const LONG_LIST = "see-service";
 const LONG_LIST_WITH_NAMES = "see-service-for-names";
 
 /** What needs the capability "allow-list-names", as the subject of a sentence. */
-export const NAMES_SETTING = `a host name or host-gateway in the label ${ALLOW_TO_LABEL}`;
+export const NAMES_SETTING = `the use of host names or host-gateway in the label ${ALLOW_TO_LABEL}`;
 
 /** Values for some labels; undefined stands for no label. */
 export type LabelValues = Readonly<Record<string, string | undefined>>;

@@ -119,9 +119,10 @@ function widerClients(
 /** Ports count as allowed before only if one range has had them all, so joining two ranges counts as widening. */
 function widerDestinations(had: AllowList, has: AllowList | undefined): string | undefined {
   if (had === has) return undefined;
-  if (!has) return allowsAll(had, EVERYWHERE, undefined) ? undefined : "its tasks may connect to all addresses";
+  if (!has)
+    return allowsAll(had, EVERYWHERE, undefined) ? undefined : "the service's tasks may connect to all addresses";
   const more = (what: string, ports: PortScope | undefined): string =>
-    `its tasks may connect to more destinations, such as ${what} at ${ports ? `port ${scopeText(ports)}` : "all ports"}`;
+    `the service's tasks may connect to more destinations, such as ${what} at ${ports ? `port ${scopeText(ports)}` : "all ports"}`;
   for (const { addresses, ports } of grantsOf(has, NO_NODES)) {
     const [added] = subtractRuns(addresses, addressesAt(had, ports));
     if (added) return more(firstOf(added), ports);

@@ -31,7 +31,7 @@ export function namesWithoutEffect(spec: ServiceSpec): readonly string[] {
   if (!list || listedNames(list).length === 0) return [];
   if (administersNetwork(spec.task)) {
     return [
-      `${NO_EFFECT}, as a task with NET_ADMIN or privileged mode could forge the DNS answers; list addresses instead, or remove that right`,
+      `${NO_EFFECT}, because the service has NET_ADMIN or is privileged; such a task could forge the DNS answers from which tswarm learns the addresses of these names; list IP addresses instead of names, or run the service without NET_ADMIN and privileged mode`,
     ];
   }
   const servers = serversOfNames(spec);
@@ -72,7 +72,7 @@ export function newWildcardWarning(before: ServiceSpec | undefined, after: Servi
   });
   return (
     wildcard &&
-    `label ${ALLOW_TO_LABEL}: ${wildcard.name} allows an address only after a task has looked it up, so existing connections to these hosts end now; to keep the connections, list the hosts by name too`
+    `label ${ALLOW_TO_LABEL}: existing connections to hosts that match ${wildcard.name} end now; a new wildcard allows a host only after a task has asked DNS for that host again; to keep the connections, also list the full name of each host in the label`
   );
 }
 
@@ -115,7 +115,7 @@ function overlap(a: PortScope | undefined, b: PortScope | undefined): boolean {
 }
 
 function unusedServers(where: string): string {
-  return `${NO_EFFECT}, as all DNS servers of the service are ${where}; use the node's servers, or list addresses instead`;
+  return `${NO_EFFECT}, because the service's DNS servers are ${where}; the addresses of these names are learned from DNS answers, and tswarm does not use answers from such servers; remove the service's DNS setting (--dns, or "dns:" in Compose), or list IP addresses instead of names`;
 }
 
 function isLoopback(address: string): boolean {

@@ -60,5 +60,5 @@ function openedPorts(before: PublishingSpec | undefined, after: PublishingSpec):
 function subject(opened: Opened): string {
   const [key, addresses] = [...opened][0]!;
   const others = opened.size > 1 ? ` (and ${opened.size - 1} more)` : "";
-  return `port ${key.replace(/^:/, "::")}${others}, so far only on ${addresses.map(bracketed).join(", ")},`;
+  return `port ${key.replace(/^:/, "::")}${others}, which was published only on ${addresses.map(bracketed).join(", ")},`;
 }

@@ -28,5 +28,6 @@ export function meaningConflict(
     .filter((labels) => labels[PRE_START_OF_LABEL] === undefined);
   if (members.length === 0 || members.some((labels) => hasComposeMeaning(labels) === isCompose)) return undefined;
   const [maker, whose] = isCompose ? ["stack deploy", "Swarm"] : ["tsctl up", "Compose"];
-  return `the stack ${stack} was deployed with "${maker}", which reads files by ${whose}'s rules; deploy it with "${maker}" again; to switch, first remove the stack with "tsctl stack rm ${stack}", which keeps its volumes`;
+  const other = isCompose ? "tsctl up" : "stack deploy";
+  return `the stack ${stack} was deployed with "${maker}", which reads files by ${whose}'s rules; deploy it with "${maker}" again; to switch to "${other}", first remove the stack with "tsctl stack rm ${stack}", which keeps the stack's volumes`;
 }

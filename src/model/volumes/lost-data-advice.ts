@@ -13,6 +13,6 @@ export function missingAdvice(name: string, restoring?: string): string {
     directoryOf(name) === undefined
       ? "check that its disk is mounted and Docker's data-root is unchanged"
       : "mount its disk";
-  const restore = restoring ? `restore it with "${restoring}"` : "restore it";
+  const restore = restoring ? `restore it with "${restoring}"` : "restore it from a backup";
   return `${repair}; if the data is lost for good, ${restore}, or start empty with "tsctl volume release ${name}"`;
 }

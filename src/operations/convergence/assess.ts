@@ -117,7 +117,7 @@ function checkWarning(service: Service, tasks: readonly Task[]): string | undefi
   const advice = fails(result)
     ? `if that is expected, set the label ${label} to another path, or to none`
     : isLimited(result)
-      ? `the application's rate limiter blocks the route check; exempt 127.0.0.1 from the limit, or set the label ${label} to another path`
+      ? `the application's rate limiter blocks the requests that tswarm sends to check the task; exempt 127.0.0.1 from the limit, or set the label ${label} to another path`
       : `this answer counts as a passed route check, but the path in the label ${label} may be misspelled`;
   return `warning: service ${serviceName(service)} has a task that ${answerText(result)}; ${advice}`;
 }

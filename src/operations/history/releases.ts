@@ -12,7 +12,7 @@ import { explainOutdated } from "./support.js";
 
 export const SHORT_COMMIT = 7;
 export const NO_RELEASES =
-  "a manager runs Docker or an older tswarm, which keeps no releases; upgrade all managers first";
+  "a manager runs Docker or an older tswarm, which does not record the deployments of stacks; upgrade all managers first";
 
 /** @throws NoHistoryError, RpcError */
 export function listReleases(connection: Connection, stack: string): Promise<ListReleasesResponse> {

@@ -18,7 +18,9 @@ export function findRevision(service: Service, revisions: readonly Revision[], n
   const found = revisions.find((revision) => revision.number === number);
   if (found) return found;
   const kept = revisions.map((revision) => revision.number).join(", ");
-  throw new NotFoundError(`service ${serviceName(service)} has no revision ${number}; the history keeps ${kept}`);
+  throw new NotFoundError(
+    `service ${serviceName(service)} has no revision ${number}; its history has only these revisions: ${kept}`,
+  );
 }
 
 /**

@@ -90,7 +90,7 @@ export class ClusterLogReader {
         if (!this.#options.follow || !this.#isEstablished || !isTransient(error)) throw error;
         if (disconnectedAtMs !== undefined && now - disconnectedAtMs > RETRY_TIMEOUT_MS) throw error;
         if (disconnectedAtMs === undefined)
-          this.#consumer.warn(`the log stream was interrupted, reconnecting: ${(error as Error).message}`);
+          this.#consumer.warn(`the log stream was interrupted and is being reopened: ${(error as Error).message}`);
         disconnectedAtMs ??= now;
         await pause(pauseMs);
       } finally {

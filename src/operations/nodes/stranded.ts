@@ -39,7 +39,7 @@ async function strandedVolumes(connection: Connection, node: Node, after: NodeSp
   if (isNew && after.availability === Availability.DRAIN) {
     return [
       ...volumeLines(held, name, "will stop and wait for the node"),
-      `to move the volumes to other nodes, run "tsctl node update --availability drain --move-volumes ${name}", and to restart the tasks on this node, run "tsctl node update --availability active ${name}"`,
+      `a drain alone does not move volumes; to move the volumes to other nodes, run "tsctl node update --availability drain --move-volumes ${name}"; to run the tasks on this node again instead, run "tsctl node update --availability active ${name}"`,
     ];
   }
   const move = (volumes: readonly PinnedVolume[]) => `"tsctl volume move ${argumentFor(volumes)} --to NODE"`;
@@ -50,14 +50,18 @@ async function strandedVolumes(connection: Connection, node: Node, after: NodeSp
     .filter((volume) => volume.services.length > 0);
   if (stranded.length > 0) {
     return [
-      ...volumeLines(stranded, name, "will stop and wait, because the node's labels no longer meet the constraints"),
-      `restore the labels, change the constraints, or use ${move(stranded)}`,
+      ...volumeLines(
+        stranded,
+        name,
+        "will stop and wait, because the node's labels no longer meet the placement constraints",
+      ),
+      `a service can run only on the node that has its volume; to run the service on ${name} again, restore the node's labels or change the service's constraints; to move the volume to another node instead, run ${move(stranded)}`,
     ];
   }
   if (!isNew || after.availability !== Availability.PAUSE) return [];
   return [
     ...volumeLines(held, name, "cannot be restarted or updated while the node is paused"),
-    `to resume the node, run "tsctl node update --availability active ${name}", and to move a volume to another node, run ${move(held)}`,
+    `a paused node starts no new tasks, and a service can run only on the node that has its volume; to resume the node, run "tsctl node update --availability active ${name}"; to move a volume to another node instead, run ${move(held)}`,
   ];
 }
 
@@ -66,22 +70,25 @@ export async function strandedByRemoval(connection: Connection, node: Node): Pro
   const [pins, exclusive] = await Promise.all([listPins(connection), atMostOneServices(connection, node)]);
   const held = heldBy(node.id, pins);
   const name = nodeNameOrId(node);
-  const lines = volumeLines(held, name, "will wait, because the volume stays pinned to the removed node");
+  const lines = volumeLines(held, name, "will not start on another node, because the data stays on the removed node");
   if (held.length > 0) {
     const volume = argumentFor(held);
     const backups = (await findBackups(connection))?.restorable?.volumes ?? [];
     const saved = backups.filter((backup) => held.some((one) => one.name === backup.volume));
     lines.push(...restoreLines(saved));
     lines.push(
-      `to keep the data, use "tsctl volume move ${volume} --to NODE" while the node is up and in the cluster; to give up the data and start empty, use "tsctl volume release ${volume}"`,
+      `removing a node does not move its volumes; to keep the data, use "tsctl volume move ${volume} --to NODE", which works only while the node is up and in the cluster; to give up the data and start with an empty volume, run "tsctl volume release ${volume}"`,
     );
   }
   const writers = [...new Set([...held.flatMap(({ services }) => services), ...exclusive])];
   if (writers.length > 0) {
     const why = node.status?.state === NodeState.READY ? "is still running" : "is unreachable";
-    const replaced = exclusive.length > 0 ? `; tasks of ${servicesText(exclusive)} are replaced immediately` : "";
+    const replaced =
+      exclusive.length > 0
+        ? `; tasks of ${servicesText(exclusive)} are replaced immediately, so an old and a new task may run at the same time`
+        : "";
     lines.push(
-      `node ${name} ${why}, and may still be writing data for ${servicesText(writers)}; make sure that the node is powered off${replaced}`,
+      `node ${name} ${why}, and may still be writing data for ${servicesText(writers)}${replaced}; make sure that the node is powered off`,
     );
   }
   return lines;
@@ -95,7 +102,7 @@ function restoreLines(volumes: readonly RestorableVolume[]): readonly string[] {
         `volume ${volume} has backups on target ${target}; if the node is lost, run "${command}"`,
     );
   const more = volumes.length - MAX_LINES;
-  return more > 0 ? [...lines, `${more} more have backups; see "tsctl backup ls"`] : lines;
+  return more > 0 ? [...lines, `${more} more volumes have backups; see "tsctl backup ls"`] : lines;
 }
 
 /** Returns the names of the services with at most one task in a slot that may still have a task on the node. */
@@ -110,11 +117,16 @@ async function atMostOneServices(connection: Connection, node: Node): Promise<re
 
 function volumeLines(volumes: readonly PinnedVolume[], node: string, effect: string): string[] {
   const lines = volumes.slice(0, MAX_LINES).map(({ name, services }) => {
-    const users = services.length === 0 ? "no service uses it" : `${servicesText(services)} ${effect}`;
+    const users =
+      services.length === 0
+        ? "no service uses the volume, and its data stays on that node"
+        : `${servicesText(services)} ${effect}`;
     return `volume ${name} is on node ${node}: ${users}`;
   });
   const more = volumes.length - MAX_LINES;
-  return more > 0 ? [...lines, `and ${more} more; see "tsctl volume ls --node ${node}"`] : lines;
+  return more > 0
+    ? [...lines, `${more} more volumes are on node ${node}; see "tsctl volume ls --node ${node}"`]
+    : lines;
 }
 
 /** Tells whether a node's labels meet a service's constraints on them, by the scheduler's rule: values are compared in any case. */

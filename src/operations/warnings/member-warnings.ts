@@ -42,14 +42,14 @@ export function stopWarning(service: Service, view: MemberView, stop: PlannedSto
   const members = membersOf(service, view);
   const leaving = members.filter(({ serving }) => serving.length > 0 && serving.every(stops));
   const names = nameList(leaving.map(({ name }) => name));
-  const remedy = `to keep a quorum, give ${service.spec?.annotations?.name} the label ${BUDGET_LABEL}=1`;
+  const remedy = `if these tasks form a replicated database, that database may lose its quorum; to let only one task be down at a time, give service ${service.spec?.annotations?.name} the label ${BUDGET_LABEL}=1`;
   if (leaving.length > 1 && atOnce > 1) {
     const how = atOnce < leaving.length ? `, ${atOnce} at a time` : " together";
-    return `${cause} stops the members ${names}${how}; ${remedy}`;
+    return `${cause} stops the tasks ${names}${how}; ${remedy}`;
   }
   const away = members.find(({ serving }) => serving.length === 0);
   if (!away || leaving.length === 0) return undefined;
-  return `member ${away.name} ${away.absence}, and ${cause} also stops ${names}; ${remedy}`;
+  return `task ${away.name} ${away.absence}, and ${cause} also stops ${names}; ${remedy}`;
 }
 
 /** Warns of the services that look like the members of one application, and that a deployment replaces together. */
@@ -63,7 +63,7 @@ export function groupWarnings(replaced: readonly ReplacedService[]): readonly st
     const waves = groupBy(members, (one) => awaited(one).join());
     const together = [...waves.values()].find((wave) => wave.length > 1);
     if (!together) return [];
-    return `the deployment stops ${nameList(together.map(nameOf))} together; if these services are members of one replicated database, give them all the same label ${GROUP_LABEL} under deploy.labels`;
+    return `the deployment stops ${nameList(together.map(nameOf))} together; if these services are members of one replicated database, that database may lose its quorum; to stop only one service at a time, give all of them the same label ${GROUP_LABEL}=NAME under deploy.labels`;
   });
 }
 

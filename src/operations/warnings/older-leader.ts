@@ -23,7 +23,7 @@ const SETTINGS: readonly (readonly [what: string, read: (spec: ServiceSpec | und
   [NAMES_SETTING, (spec) => hasNameOrGateway(spec?.annotations)],
   [`the label ${ALLOW_FROM_LABEL} or ${ALLOW_TO_LABEL}`, (spec) => allowLabelOf(spec?.annotations)],
   [`the label ${NATIVE_IPV6_LABEL}=native`, hasNativeIpv6],
-  ["a label of backups", usesBackupLabels],
+  ["the use of tswarm.backup.* labels", usesBackupLabels],
   [`the label ${AT_MOST_ONE_LABEL}=true`, atMostOneSetting],
   [`the label ${CONTAINER_EGRESS_LABEL}=true`, (spec) => askedEgress(spec?.task)],
   [`the label ${BUDGET_LABEL}`, statedBudget],

@@ -16,8 +16,10 @@ export async function olderNodeWarnings(
   const older = nodes.filter(({ description }) => isTswarmAgent(description) && !hasFeature(description, "same-node"));
   if (older.length === 0) return [];
   // The leader tells the nodes about the preference.
-  const where = older.some(({ managerStatus }) => managerStatus?.leader) ? "on any node" : "there";
+  const where = older.some(({ managerStatus }) => managerStatus?.leader)
+    ? "on any node until the leader is upgraded"
+    : "there";
   return [
-    `the label ${PREFER_LABEL} is unknown to tswarm on ${hostnamesText(older)}, so it has no effect ${where}; run "tsctl upgrade"`,
+    `tswarm on ${hostnamesText(older)} is too old for the label ${PREFER_LABEL}, so the label has no effect ${where}; to upgrade the nodes, run "tsctl upgrade"`,
   ];
 }

@@ -57,7 +57,7 @@ export function lackOfNodes({ task }: ServiceSpec, nodes: readonly Node[]): stri
     );
   const allowing = nodes.filter(allows);
   if (allowing.length === 0)
-    return `allows ${wanted.join(" and ")}; remove that setting from the service, or start tswarmd with --allow ${wanted.join(",")} on a node`;
+    return `allows services to use "${wanted.join('" and "')}"; remove that setting from the service, or start tswarmd with --allow ${wanted.join(",")} on a node`;
   const devices = container ? neededDevices(container) : [];
   const lacked = allowing.map(({ description }) => devices.find((path) => !hasDevice(description, path)));
   if (lacked.includes(undefined)) return undefined;

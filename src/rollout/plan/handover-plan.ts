@@ -67,7 +67,7 @@ export function withHandovers(
       const clash = kind === "database" ? `be a second database server on ${takes} beside` : `share ${takes} with`;
       const isRefused = isNew && (kind === "database" || inMesh.map(portText).includes(takes));
       (isRefused ? refusals : warnings).push(
-        `service ${name} would ${clash} ${old}, which is no longer in the files; add --prune to stop and remove ${old}`,
+        `service ${name} would ${clash} ${old}, which is no longer in the Compose files but is still deployed; add --prune to stop and remove ${old}`,
       );
     }
   }

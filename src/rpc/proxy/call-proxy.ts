@@ -58,7 +58,7 @@ export class CallProxy {
   }
 
   /** Ends all forwarded streams with UNAVAILABLE. Unary calls are left to be answered by the manager that has them. */
-  reset(reason = "the leader has changed: reopen the stream"): void {
+  reset(reason = "the leader has changed"): void {
     for (const call of [...this.#calls]) {
       if (call.isStream) call.abandon({ code: status.UNAVAILABLE, details: reason });
     }

@@ -71,7 +71,7 @@ function namesOnlyHost(service: Field, name: string, { networks }: StackContext)
 function sidecarProblem(service: Field, { services }: StackContext): string | undefined {
   const owner = ownerKey(service)!;
   if (!services?.child(owner))
-    return `names a service that is not in this file, so traffic would bypass ${owner} instead of using its network; add that service`;
+    return `names a service that is not in this file, so the container would use an ordinary network, and its traffic would not go through ${owner}; add the service ${owner} to the file`;
   if (service.get(PROCESS_KEY)?.flag()) return "is only for containers";
   const own = ["networks", "ports"].find((key) => isSet(service.get(key)));
   return own && `cannot be combined with ${own}; move them to ${owner}`;
@@ -81,7 +81,7 @@ function networkModeProblem(mode: string, service: Field, name: string, context:
   if (ownerKey(service) !== undefined) return sidecarProblem(service, context);
   const [, other] = /^container:(.*)$/.exec(mode) ?? [];
   if (other !== undefined) {
-    return `has no effect in a cluster, so traffic would bypass ${other} instead of using that container's network; write "service:NAME", with the name of that container's service`;
+    return `has no effect in a cluster, so the container would use an ordinary network, and its traffic would not go through ${other}; write "service:NAME", where NAME is the service that runs ${other}`;
   }
   if (mode !== "host" && mode !== "none")
     return 'is not host, none, bridge or service:NAME; list other networks under "networks:"';

@@ -109,7 +109,7 @@ export function chooseOwnImages(stack: Stack, { live, kept, built, resolve }: Ow
   const warnings =
     unbuilt.named.length === 0 || stack.meaning
       ? []
-      : [`"build:" has no effect without --build (${unbuilt.named.join(", ")})`];
+      : [`the key "build:" of ${unbuilt.named.join(", ")} is ignored; to build images, add --build`];
   return { stack: { ...stack, services }, images, unbuilt: toBuild, notes: [...notes], warnings };
 }
 

@@ -20,6 +20,7 @@ import { shortList } from "../compose/warnings.js";
 
 export const OVERRIDES_FLAG = "--accept-overrides";
 
+const READ_ONLY = "(read-only)";
 const AS_WRITTEN: ObjectNaming = { network: (name) => name, payload: (_, name) => name };
 
 /** Lists what needs {@link OVERRIDES_FLAG}. @throws ClientError */
@@ -43,14 +44,19 @@ export function correctionObstacles(
       const { key, position, former } = correction;
       if (present && !isChanged(correction, present, spec)) return [];
       if (!former) {
-        const text = `service ${name} would gain the logging options that are set in the files before ${position}; when it merged these files, tswarm 0.5.0 dropped those options`;
+        const text = `service ${name} would gain logging options from the Compose files that ${position} overrides; the service was deployed without those options, because tswarm 0.5.0 dropped them by mistake`;
         return present
-          ? `${text}; to stay without these options, write "logging: !override" there; to apply them, add ${OVERRIDES_FLAG}`
+          ? `${text}; to keep the service without the options, write "logging: !override" in ${position}; to apply the options, add ${OVERRIDES_FLAG}`
           : [];
       }
       const had = present ? mountText(present, key) : leftBehind(former, spec, stack, withData);
       if (had === undefined) return [];
-      return `service ${name} ${present ? "has" : "had"} ${had} at ${key}, and would get ${mountText(spec, key)} instead; the cause is the mount in ${position}, which tswarm 0.5.0 ignored; to keep the present data, remove that mount; to switch without copying any data, add ${OVERRIDES_FLAG}`;
+      const gets = mountText(spec, key);
+      const advice =
+        had.replace(READ_ONLY, "").trim() === gets?.replace(READ_ONLY, "").trim()
+          ? `to leave the service as it is, remove that mount from the file; to apply the mount, add ${OVERRIDES_FLAG}`
+          : `to keep using the present data, remove that mount from the file; to use the new mount, into which no data is copied, add ${OVERRIDES_FLAG}`;
+      return `service ${name} ${present ? "has" : "had"} ${had} at ${key}, and would get ${gets} instead; the cause is the mount in ${position}, which tswarm 0.5.0 ignored by mistake; ${advice}`;
     });
     if (!formerReading) return obstacles;
     const changes = present
@@ -103,7 +109,7 @@ function mountText(spec: ServiceSpec, target: string): string | undefined {
   const mount = mountAt(mountsOf(spec), target);
   if (!mount) return undefined;
   const kind = mount.type === MountType.BIND ? "" : MountType[mount.type].toLowerCase();
-  return [kind, mount.source, mount.readonly && "(read-only)"].filter(Boolean).join(" ");
+  return [kind, mount.source, mount.readonly && READ_ONLY].filter(Boolean).join(" ");
 }
 
 /** Names the data that a removed service had, unless the stack still uses it, or has used the new mount too. */

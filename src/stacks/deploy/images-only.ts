@@ -20,7 +20,7 @@ export function withNewImages({ name, services, warnings }: ImagesOfStack, live:
   const obstacles = services.flatMap((one) => obstacleOf(one, specs.get(one.name)) ?? []);
   if (obstacles.length > 0) {
     throw new ClientError(
-      `nothing was changed: ${obstacles.join("; ")}; with --images-only, only images can change; deploy once without that flag, from a login with full access`,
+      `nothing was changed: ${obstacles.join("; ")}; with --images-only, only images can change; to apply other changes, deploy once without --images-only, from a login with full access`,
     );
   }
   const dependencies = ({ dependsOn }: ImagesOfService, spec: ServiceSpec): readonly Dependency[] => [

@@ -226,7 +226,7 @@ function findInPlace(
 }
 
 /** Says where the data of a store was, and what can be done. */
-function goneText({ inPlace, volume }: PathStore, facts: PathFacts): string {
+function goneText({ name, inPlace, volume }: PathStore, facts: PathFacts): string {
   const anew = `add ${EMPTY_VOLUMES_FLAG} to start without that data`;
   const restore = `restore a backup with "tsctl backup restore ${volume}"`;
   if (!inPlace) return `volume ${volume}, which no reachable node has; ${restore}, or ${anew}`;
@@ -238,9 +238,9 @@ function goneText({ inPlace, volume }: PathStore, facts: PathFacts): string {
     case "duplicated":
       return `${inPlace.source}, but this folder has its own copy; run "tsctl up" in the original folder, or give this project another name with --project-name, or ${own}`;
     case "unpinned":
-      return `${inPlace.source}, which is no longer pinned to its node; run "tsctl volume pin ${volume} --node ${node}", or ${anew}`;
+      return `${inPlace.source} on node ${node}, but the record that ties this path to that node (its pin) was removed; to use that data again, run "tsctl volume pin ${volume} --node ${node}"; otherwise ${anew}`;
     default:
-      return `${inPlace.source}, on a node that was removed; copy the data into the project, and ${anew}`;
+      return `${inPlace.source}, on a node that was removed; if you have a copy of that data, first put it into ${name}; to deploy with whatever ${name} has now, add ${EMPTY_VOLUMES_FLAG}`;
   }
 }
 

@@ -117,7 +117,7 @@ test("a task is rejected when a volume that held data is missing, and the volume
   const controller = bed.executor.controller({ ...processTask("existing", ["true"], { mounts }), annotations });
   const message =
     `web.1: volume data is missing on this node: check that its disk is mounted and Docker's data-root is unchanged; ` +
-    'if the data is lost for good, restore it, or start empty with "tsctl volume release data"';
+    'if the data is lost for good, restore it from a backup, or start empty with "tsctl volume release data"';
   t.like(await t.throwsAsync(controller.prepare()), { message, fatal: true });
   t.false(existsSync(dataOf(bed, "data")));
   mkdirSync(dataOf(bed, "data"), { recursive: true });

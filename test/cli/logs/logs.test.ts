@@ -153,11 +153,11 @@ test("missing logs cause one warning, and a failure only when no line was read",
 
 test("a broken stream is an error, but with --follow it resumes where it stopped", async (t) => {
   const manager = await peer(t);
-  const broken = unavailable("the leader has changed: reopen the stream");
+  const broken = unavailable("the leader has changed");
   manager.answers = [sending(LINES.slice(0, 1), broken)];
   const once = await tsctl(manager, "service", "logs", "--raw", "web");
   t.is(once.status, 1);
-  t.is(once.stderr, "tsctl: the leader has changed: reopen the stream\n");
+  t.is(once.stderr, "tsctl: the leader has changed\n");
 
   manager.subscribed.length = 0;
   manager.answers = [
@@ -170,7 +170,7 @@ test("a broken stream is an error, but with --follow it resumes where it stopped
   t.is(followed.stdout, "a\nb\nlate\nc\n");
   t.regex(
     followed.stderr,
-    /^tsctl: warning: the log stream was interrupted, reconnecting: the leader has changed.*\n$/,
+    /^tsctl: warning: the log stream was interrupted and is being reopened: the leader has changed.*\n$/,
   );
   t.like(manager.subscribed[0], { options: { tail: -2 } });
   t.like(manager.subscribed[2], { options: { tail: 0, since: { seconds: 96, nanos: 5 } } });

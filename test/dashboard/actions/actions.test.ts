@@ -104,7 +104,10 @@ test("an action that does not fit its service is refused in its plan", async (t)
     ],
     [{ kind: "update-image", serviceId, image: "app" }, "service agent runs no container, so it has no image"],
     [{ kind: "roll-back", serviceId }, "service agent does not have a previous spec"],
-    [{ kind: "roll-back", serviceId, revision: 7 }, "service agent has no revision 7; the history keeps 1"],
+    [
+      { kind: "roll-back", serviceId, revision: 7 },
+      "service agent has no revision 7; its history has only these revisions: 1",
+    ],
   ];
   for (const [action, message] of wrong) t.deepEqual((await client.post("plan", action)).body, { message });
 });

@@ -177,7 +177,9 @@ test("a client that drops the address of a port does not open it, and a rollback
     const query = { version: String((await read("db")).Version.Index), rollback };
     return user.ask("POST /services/db/update", { query, body });
   };
-  const warned = { body: { Warnings: ["port 5432/tcp, so far only on 127.0.0.1, opens on all addresses"] } };
+  const warned = {
+    body: { Warnings: ["port 5432/tcp, which was published only on 127.0.0.1, opens on all addresses"] },
+  };
   await create(database("127.0.0.1:5432"));
   const refused = await update(database());
   t.is(refused.status, 400);

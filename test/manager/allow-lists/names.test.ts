@@ -20,7 +20,7 @@ import { nodeId, TestCluster } from "../test-cluster.js";
 import { database, LONG, OF_THIS_RELEASE, report, storeUnchecked, TO, WITHOUT_NAMES } from "./bed.js";
 
 const { FAILED_PRECONDITION } = status;
-const SETTING = "a host name or host-gateway in the label tswarm.allow-to";
+const SETTING = "the use of host names or host-gateway in the label tswarm.allow-to";
 const LISTS = { "a name": "api.example:443", "host-gateway": "host-gateway", "a long list": `${LONG},*.example.org` };
 
 for (const [title, list] of Object.entries(LISTS)) {

@@ -101,7 +101,7 @@ test("a limited certificate cannot name an image by its ID, nor add a step", (t)
   const change = (image: string, more?: Settings) => () =>
     scope().checkChange("shop_web", spec("shop_web", image, { mounted: "assets:1", ...more }));
   for (const id of [digest(2), "2".repeat(12)]) t.throws(change(id), { message: /could be any image/ });
-  t.throws(change(WEB, step(`${IN}/bank_web:latest`)), { message: /would also change in/ });
+  t.throws(change(WEB, step(`${IN}/bank_web:latest`)), { message: /would change in more than its images/ });
 });
 
 const PUSHES: readonly (readonly [name: string, owner?: string])[] = [

@@ -22,7 +22,7 @@ function spec(text: string): ServiceSpec {
   return ServiceSpec.fromPartial({ annotations: { labels: Object.fromEntries(labels) }, endpoint: { ports } });
 }
 
-const MORE = "to is widened: its tasks may connect to more destinations, such as";
+const MORE = "to is widened: the service's tasks may connect to more destinations, such as";
 
 for (const [before, after, warning] of [
   ["", "from=0.0.0.0/0 to=public", ""],
@@ -44,21 +44,21 @@ for (const [before, after, warning] of [
   ["to=public:1-999", "to=public:443/tcp", ""],
   ["to=10.0.0.0/25,10.0.0.128/25:53", "to=10.0.0.0/24:53", ""],
   ["to=0.0.0.0/0,::/0", "", ""],
-  ["to=none", "", "to is removed: its tasks may connect to all addresses"],
+  ["to=none", "", "to is removed: the service's tasks may connect to all addresses"],
   [
     "to=public",
     "to=public,10.0.0.5:22",
-    "to is widened: its tasks may connect to more destinations, such as 10.0.0.5 at port 22",
+    "to is widened: the service's tasks may connect to more destinations, such as 10.0.0.5 at port 22",
   ],
   [
     "to=10.0.0.5:53/udp",
     "to=10.0.0.5:53",
-    "to is widened: its tasks may connect to more destinations, such as 10.0.0.5 at port 53",
+    "to is widened: the service's tasks may connect to more destinations, such as 10.0.0.5 at port 53",
   ],
   [
     "to=public:1-65535",
     "to=public",
-    "to is widened: its tasks may connect to more destinations, such as 1.0.0.0 at all ports",
+    "to is widened: the service's tasks may connect to more destinations, such as 1.0.0.0 at all ports",
   ],
   ["to=a.example:443", "to=A.Example.:443/tcp", ""],
   ["to=*.example", "to=a.example:443,*.b.example", ""],
@@ -79,7 +79,7 @@ for (const [before, after, warning] of [
   ["to=public,a.example", "to=host-gateway:5432", `${MORE} host-gateway at port 5432`],
   ["to=host-gateway:5432", "to=host-gateway", `${MORE} host-gateway at all ports`],
   ["to=host-gateway", "to=a.example", `${MORE} a.example at all ports`],
-  ["to=a.example", "", "to is removed: its tasks may connect to all addresses"],
+  ["to=a.example", "", "to is removed: the service's tasks may connect to all addresses"],
 ] as const) {
   test(`a change from "${before}" to "${after}" ${warning ? "widens" : "widens nothing"}`, (t) => {
     t.deepEqual(wideningWarnings(spec(before), spec(after)), warning ? [`label tswarm.allow-${warning}`] : []);

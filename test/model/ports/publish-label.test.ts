@@ -150,14 +150,18 @@ test("a change that opens a restricted port is named, and is unasked unless the 
     [specOf(undefined, [port(56, 80)]), undefined, undefined],
     [specOf("wg0:54", [port(54, 80), port(57, 80)]), undefined, undefined],
     [specOf("nonsense", [port(54, 80)]), undefined, undefined],
-    [specOf("0.0.0.0:54", [port(54, 80)]), "54/tcp, so far only on [::1], wg0,", undefined],
+    [specOf("0.0.0.0:54", [port(54, 80)]), "54/tcp, which was published only on [::1], wg0,", undefined],
     [
       specOf("lo:55", [port(54, 8), port(55, 81)]),
-      "54/tcp, so far only on [::1], wg0,",
+      "54/tcp, which was published only on [::1], wg0,",
       "[::1]:54/tcp,wg0:54/tcp,lo:55/tcp",
     ],
-    [specOf(undefined, [port(0, 81)]), "::81/tcp, so far only on lo,", "lo::81/tcp"],
-    [specOf("0.0.0.0:54", [port(57, 81), port(54, 80)]), "57/tcp (and 1 more), so far only on lo,", "lo:57/tcp"],
+    [specOf(undefined, [port(0, 81)]), "::81/tcp, which was published only on lo,", "lo::81/tcp"],
+    [
+      specOf("0.0.0.0:54", [port(57, 81), port(54, 80)]),
+      "57/tcp (and 1 more), which was published only on lo,",
+      "lo:57/tcp",
+    ],
   ] as const;
   for (const [after, subject, label] of cases) {
     t.deepEqual(openingWarnings(before, after), subject ? [`port ${subject} opens on all addresses`] : []);

@@ -312,7 +312,7 @@ test("a reset ends streams, and leaves unary calls to be answered", async (t) =>
   bed.proxy.reset();
   t.like(await stream, {
     code: status.UNAVAILABLE,
-    details: "the leader has changed: reopen the stream",
+    details: "the leader has changed",
   });
   await cancelled;
   t.is(bed.proxy.active, 1);

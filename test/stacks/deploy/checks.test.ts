@@ -87,14 +87,17 @@ test("an existing stack gains a privilege only with the flag", async (t) => {
 
   const restricted = "devices: [/dev/fuse], security_opt: [no-new-privileges]";
   const quiet = await stack("deploy", file(restricted));
-  t.regex(quiet.stderr, /warning: newly in effect: service shop_web gains security_opt: no-new-privileges\n/);
+  t.regex(
+    quiet.stderr,
+    /warning: the deployment changes what containers may do: service shop_web gains security_opt: no-new-privileges\n/,
+  );
   t.true(web().privileges?.noNewPrivileges);
 
   const loose = file("privileged: true, gpus: all, devices: [/dev/fuse, /dev/kvm], security_opt: [seccomp=unconfined]");
   const gains =
     "service shop_web gains privileged: true, devices: /dev/kvm, gpus: all, security_opt: seccomp=unconfined";
   const difference = await stack("diff", loose);
-  t.true(difference.stdout.endsWith(`newly in effect: ${gains}\n`), difference.stdout);
+  t.true(difference.stdout.endsWith(`the deployment changes what containers may do: ${gains}\n`), difference.stdout);
   t.regex(difference.stderr, /only with --allow-privileges/);
   t.deepEqual(JSON.parse((await stack("diff", loose, "--format", "json")).stdout).newRights[0], {
     service: "shop_web",

@@ -46,8 +46,11 @@ for (const [keys, networks, ports, warning] of MODES) {
 }
 
 const REFUSED: readonly (readonly [keys: string, reason: RegExp])[] = [
-  ["network_mode: 'service:vpn'", /network_mode: "service:vpn" names a service that is not in this file, .*bypass vpn/],
-  ["network_mode: 'container:vpn'", /bypass vpn/],
+  [
+    "network_mode: 'service:vpn'",
+    /network_mode: "service:vpn" names a service that is not in this file, .*not go through vpn/,
+  ],
+  ["network_mode: 'container:vpn'", /not go through vpn/],
   ["network_mode: lan", /list other networks under "networks:"/],
   ["network_mode: host, networks: [back]", /cannot be combined with networks/],
   ["network_mode: none, ports: [80]", /cannot be combined with ports/],
@@ -142,7 +145,10 @@ test("an existing service gains a key only with the flag, and then keeps it", as
       KEYS,
       /^(?:tsctl: warning: service shop_web keeps running without \w+, .*--apply-ignored-keys.*\n){2}nothing to change/,
     ],
-    [`ports: ['80:80'], ${VPN}`, /^tsctl: warning: .*bypass vpn.*keeps running without this key\nnothing to change/],
+    [
+      `ports: ['80:80'], ${VPN}`,
+      /^tsctl: warning: .*not go through vpn.*keeps running without this key\nnothing to change/,
+    ],
   ] as const) {
     const { status, stderr } = await deploy(keys);
     t.is(status, 0);

@@ -68,7 +68,7 @@ test("what needs more than a new image is refused before the first change", asyn
   for (const [text, env, flags, status, message] of [
     [SHOP, {}, "", 2, /:3: services.web.image: the value needs the variable TAG, but --images-only does not/],
     [SHOP.replace('"db:1"', "db, build: { args: [A=$PW] }"), TAG, " --build", 2, /build.args\[0\]: .* variable PW/],
-    [SHOP.replace("  db:", "  new:"), TAG, "", 1, /shop_new does not exist.*deploy once without that flag/],
+    [SHOP.replace("  db:", "  new:"), TAG, "", 1, /shop_new does not exist.*deploy once without --images-only/],
     [
       SHOP.replace(", { command: warm }", ""),
       TAG,

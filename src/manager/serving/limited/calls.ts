@@ -214,7 +214,7 @@ function checkDeployment({ networks, secrets, configs, services, removed }: Chec
       const stored = scope.shows(id) ? scope.read.get("service", id)?.spec : undefined;
       return stored && spec && otherChanges(stored, spec).length > 0;
     });
-    throw unchanged(error, isMoreThanImages ? "; to deploy only those, add --images-only" : "");
+    throw unchanged(error, isMoreThanImages ? "; to deploy the new images and nothing else, add --images-only" : "");
   }
 }
 

@@ -77,7 +77,8 @@ export class Scope {
         `service ${name} has access to its host by ${access}, so a limited certificate cannot change the service; use a client certificate that is not limited`,
       );
     const others = spec ? otherChanges(service.spec!, spec) : [];
-    if (others.length > 0) throw this.refusal(`service ${name} would also change in ${others.join(", ")}`);
+    if (others.length > 0)
+      throw this.refusal(`service ${name} would change in more than its images: ${others.join(", ")}`);
     if (spec) this.#checkImages(service, spec);
   }
 

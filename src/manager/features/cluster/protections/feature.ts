@@ -35,7 +35,7 @@ function refuseUnmeant(write: ServiceWrite, read: StoreReader): void {
 
 function warningsOf(read: StoreReader, before: ServiceSpec | undefined, after: ServiceSpec): readonly string[] {
   const losses = lossesOf(read, before, after);
-  return losses.length > 0 ? [`it loses ${lossText(losses)}`] : [];
+  return losses.length > 0 ? [`the change removes ${lossText(losses)}, so the service is less protected`] : [];
 }
 
 function lossesOf(read: StoreReader, before: ServiceSpec | undefined, after: ServiceSpec): readonly Loss[] {

@@ -87,7 +87,9 @@ function takenPorts({ serviceId, spec, stored }: ServiceWrite, before: StoreRead
     const keys = new Set(held.endpoint?.ports.map(portKey));
     const endpoint = { ...spec.endpoint!, ports: added.filter((port) => keys.has(portKey(port))) };
     const text = widening(ALLOW_FROM_LABEL, held, { ...spec, endpoint });
-    return text ? `compared with service ${held.annotations.name}, ${text}` : [];
+    return text
+      ? `a port that it takes over from service ${held.annotations.name} becomes less restricted, because ${text}`
+      : [];
   });
 }
 
