@@ -61,7 +61,7 @@ async function dockerHint(error: unknown, program: Command, args: readonly strin
   // The flags of a command that tsctl does not have may fail before its name does, as in `rm -s`.
   const command = args[commandAt(args)] ?? "";
   const otherCommand = error.exitCode === 0 ? undefined : alternativeToCommand(command, args);
-  if (otherCommand) return `unknown command ${command}: ${otherCommand}`;
+  if (otherCommand) return `unknown command ${command}; ${otherCommand}`;
   if (what !== "option") return undefined;
   const option = word.split("=", 1)[0]!;
   const instead = alternativeToOption(program, args, option);

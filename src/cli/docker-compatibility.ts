@@ -3,7 +3,7 @@
 import type { Command } from "commander";
 import { GLOBAL_FLAGS } from "./settings.js";
 import { PROJECT_ENTRIES } from "./up/commands.js";
-import { answerToComposeFlag } from "./up/compose-flags.js";
+import { answerToComposeFlag, NO_WATCH } from "./up/compose-flags.js";
 
 /** The commands of `docker swarm`, which are top-level commands of tsctl. */
 const SWARM_COMMANDS: ReadonlySet<string> = new Set([
@@ -25,25 +25,29 @@ const CLUSTER_WIDE: readonly string[] = ["exec", "cp", "events", "top", "version
 const CONFIG_SUBCOMMANDS: readonly string[] = ["create", "ls", "list", "inspect", "rm", "remove", "help"];
 
 const ALTERNATIVES: Readonly<Record<string, string>> = {
-  attach: 'use "tsctl service logs -f SERVICE" for the output, or "tsctl exec TASK sh" for a shell',
-  compose: `leave out "compose": tsctl itself has ${PROJECT_COMMANDS.join(", ")}, config, exec, run and cp`,
-  create: 'use "tsctl up" for a project, or "tsctl service create"',
-  container: 'use "tsctl task ls" for the containers of all services, or "tsctl node ps" for those on this node',
-  images: 'use "tsctl image ls" for the images of all nodes',
-  inspect: 'specify the object type: "tsctl service inspect NAME", or node, task, network, secret, config, volume',
-  ls: 'use "tsctl stack ls" for all projects and stacks, or "tsctl service ls"',
-  pause: 'use "tsctl stop SERVICE" in the folder of a project, or "tsctl job pause JOB" for a schedule',
-  push: 'use "tsctl image push IMAGE" to send an image to the cluster',
-  rm: 'specify the object type: "tsctl service rm NAME", or node, network, secret, config, volume; ended tasks are removed automatically',
+  attach: `to follow the output, run "tsctl service logs -f SERVICE"; to open a shell, run "tsctl exec TASK sh"`,
+  compose: `leave out the word "compose", as in "tsctl up"; the Compose commands that tsctl has are ${PROJECT_COMMANDS.join(", ")}, config, exec, run and cp`,
+  create: 'to deploy a Compose project, run "tsctl up"; to create one service, run "tsctl service create"',
+  container:
+    'to list the containers of all services, run "tsctl task ls"; to list those on this node, run "tsctl node ps"',
+  images: 'to list the images of all nodes, run "tsctl image ls"',
+  inspect:
+    'put the object type first, as in "tsctl service inspect NAME"; other types are node, task, network, secret, config and volume',
+  ls: 'to list projects and stacks, run "tsctl stack ls"; to list services, run "tsctl service ls"',
+  pause:
+    'to stop a service of a Compose project, run "tsctl stop SERVICE"; to pause a scheduled job, run "tsctl job pause JOB"',
+  push: 'to send an image to the cluster, run "tsctl image push IMAGE"',
+  rm: 'put the object type first, as in "tsctl service rm NAME"; other types are node, network, secret, config and volume; tasks that have ended are removed automatically',
   rmi: 'use "tsctl image prune" for unused images, or "docker rmi" on a node for any image',
   scale: 'use "tsctl service scale SERVICE=REPLICAS"',
   stats: 'use "tsctl task stats"',
-  swarm: 'the "docker swarm" commands are top-level commands: "tsctl init", "tsctl join", "tsctl join-token worker" …',
+  swarm: 'leave out the word "swarm", as in "tsctl init", "tsctl join" or "tsctl join-token worker"',
   system: 'use "tsctl info" or "tsctl doctor"',
-  unpause: 'use "tsctl start SERVICE" in the folder of a project, or "tsctl job resume JOB" for a schedule',
-  volumes: 'use "tsctl volume ls" for the volumes of all nodes',
-  wait: 'use "tsctl run SERVICE", which ends with the exit status of its command',
-  watch: 'run "tsctl up" after each edit: it replaces only the services that have changed',
+  unpause:
+    'to start a service of a Compose project, run "tsctl start SERVICE"; to resume a scheduled job, run "tsctl job resume JOB"',
+  volumes: 'to list the volumes of all nodes, run "tsctl volume ls"',
+  wait: 'to run a command and get its exit status, use "tsctl run SERVICE"',
+  watch: NO_WATCH,
 };
 
 /** Compose takes these before its command. */
@@ -110,8 +114,8 @@ export function alternativeToComposeFlag(args: readonly string[], option: string
   if (command === "config" && CONFIG_SUBCOMMANDS.includes(next)) return undefined;
   if (CLUSTER_WIDE.includes(command) && PROJECT_FLAG.test(flag) && !(command === "version" && args[0] === command))
     return command === "exec" || command === "cp"
-      ? "use the service's full name, such as shop_web, or set COMPOSE_PROJECT_NAME or COMPOSE_FILE"
-      : `${command} reads no Compose file; leave this flag out`;
+      ? `"tsctl ${command}" does not have this flag; use the service's full name, such as shop_web, or set COMPOSE_PROJECT_NAME or COMPOSE_FILE`
+      : `"tsctl ${command}" does not read Compose files; leave this flag out`;
   const isOfCompose = [...PROJECT_COMMANDS, ...CLUSTER_WIDE, "run", "config"].includes(command);
   return isOfCompose ? answerToComposeFlag(command, flag) : undefined;
 }

@@ -19,7 +19,9 @@ export function exposedKeyWarnings(file: string, env: NodeJS.ProcessEnv): readon
     (folder, at) => at === 0 || folder === process.cwd() || existsSync(join(folder, ".git")),
   );
   return [
-    ...(isCommittable ? [`${file} holds a key and is in a git tree; move it elsewhere, or add it to .gitignore`] : []),
+    ...(isCommittable
+      ? [`${file} holds a key and is in a git tree; move the file elsewhere, or add it to .gitignore`]
+      : []),
     ...likely.filter(isBuildContext).flatMap((folder) => buildContextWarning(file, folder) ?? []),
   ];
 }
@@ -33,7 +35,7 @@ export function buildContextWarning(
   if (!foldersAbove(resolve(file)).includes(context)) return undefined;
   const ignored = textOf(`${dockerfile}.dockerignore`) ?? textOf(join(context, ".dockerignore")) ?? "";
   if (isDockerIgnored(relative(context, file), ignored)) return undefined;
-  return `${file} holds a key and is in the build context ${context}, so an image may get it; move it elsewhere, or add it to .dockerignore`;
+  return `${file} holds a key and is in the build context ${context}, so a build could copy the key into an image; move the file elsewhere, or add it to .dockerignore`;
 }
 
 /** Applies the rules of `.dockerignore`: patterns begin at the context, a folder includes its content, and the last match decides. */

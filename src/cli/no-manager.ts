@@ -13,6 +13,7 @@ const WORKER =
   "This node is not a swarm manager. Worker nodes can't be used to view or modify cluster state. Please run this command on a manager node or promote the current node to a manager.";
 const LOCKED =
   'Swarm is encrypted and needs to be unlocked before it can be used. Please use "tsctl unlock" to unlock it.';
+const SEE_LOG = 'to see the log of tswarmd, run "journalctl -u tswarmd"';
 
 /** Turns the node's state into the error of a command that needs a manager. */
 export function noManagerError(info: NodeInfoResponse): CommandError {
@@ -22,7 +23,7 @@ export function noManagerError(info: NodeInfoResponse): CommandError {
     case LocalNodeState.NODE_LOCKED:
       return new CommandError(LOCKED);
     case LocalNodeState.NODE_ERROR:
-      return new CommandError(`this node has failed: ${info.error || "see its log"}`);
+      return new CommandError(`this node has failed${info.error && `: ${info.error}`}; ${SEE_LOG}`);
     case LocalNodeState.NODE_PENDING:
       return new CommandError(
         `this node is not ready: ${info.error || "it is still joining the cluster, or still starting as a manager"}; try again`,
@@ -30,7 +31,7 @@ export function noManagerError(info: NodeInfoResponse): CommandError {
     default:
       if (info.role === NodeRole.WORKER && !info.controlAvailable) return new CommandError(WORKER);
       return new CommandError(
-        `no response from this node's manager: ${info.error || `it listens on ${info.controlSocket}`}`,
+        `no response from this node's manager: ${info.error || `it listens on ${info.controlSocket}`}; ${SEE_LOG}`,
       );
   }
 }

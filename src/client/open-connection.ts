@@ -202,13 +202,16 @@ function rpcError({ code, details, refusal }: CallFailure, path: string, server:
 }
 
 function timeoutError({ where, timeoutMs, hints }: Server): TimeoutError {
-  return new TimeoutError(`tswarmd at ${where} did not respond within ${humanDuration(timeoutMs)}${hints.timeout}`);
+  const limit = timeoutMs < 1000 ? `${Math.round(timeoutMs)} ms` : humanDuration(timeoutMs);
+  return new TimeoutError(`tswarmd at ${where} did not respond within ${limit}${hints.timeout}`);
 }
 
 function unreachable({ code, message, stage }: ConnectError, server: Server): UnreachableError {
   const { where, hints } = server;
   if (stage === "tls" && code !== "ETIMEDOUT")
-    return new UnreachableError(`the server at ${where} is not tswarmd: ${message}${hints.address}`);
+    return new UnreachableError(
+      `the server at ${where} is not tswarmd${hints.address}; the TLS handshake failed with: ${message}`,
+    );
   switch (code) {
     case "ESSH":
     case "ENOMANAGER":

@@ -117,12 +117,18 @@ test("Ctrl-C ends the waiting, and says how to cancel the backup", async (t) => 
 
 test("--cancel succeeds only when it has prevented a backup", async (t) => {
   setBackups(t, status());
-  t.is((await backUp(t, "--cancel")).stderr, "tsctl: volume data is not being backed up\n");
+  t.is(
+    (await backUp(t, "--cancel")).stderr,
+    "tsctl: there is nothing to cancel, because no backup of volume data is in progress\n",
+  );
   setBackups(t, status({ run: run(Phase.COPYING) }));
   t.context.peer.overrides.set("cancelBackupRun", () => run(Phase.FAILED, { isCanceled: true }));
   t.is((await backUp(t, "--cancel")).status, 0);
   t.context.peer.overrides.set("cancelBackupRun", () => run(Phase.DONE, { snapshot: SNAPSHOT }));
-  t.like(await backUp(t, "--cancel"), { status: 1, stderr: "tsctl: the backup of volume data is complete already\n" });
+  t.like(await backUp(t, "--cancel"), {
+    status: 1,
+    stderr: "tsctl: the backup of volume data was not cancelled, because it has already finished\n",
+  });
 });
 
 test("backups are listed with the newest first", async (t) => {
@@ -189,14 +195,14 @@ test("bad input is refused by name, and an older leader is explained", async (t)
     "backup-target create s3 --repository /mnt": /^2 --password-secret is required/,
     "backup-target update s3 --file-secret ca": /^2 --file-secret: "ca" is not PURPOSE=SECRET/,
     "backup-target update s3 -o a=1 -o a=2": /^2 --option: a is specified twice/,
-    backup: /^2 specify a FILE for the cluster's state, or a subcommand/,
-    "backup --target s3 file": /^2 specify either FILE or --target/,
+    backup: /^2 specify what to back up/,
+    "backup --target s3 file": /^2 FILE cannot be combined with --target/,
     "backup --target s3 --key-file key": /^2 --key-file: cannot be combined with --target/,
     "backup --detach file": /^2 --detach: requires --target/,
     "backup verify": /^2 specify either VOLUME or --cluster/,
     "backup create data --cluster": /^2 specify either VOLUME or --cluster/,
-    "backup create --cluster --accept-size": /^2 --accept-size: requires a volume/,
-    "backup --target s3 ls": /^2 --target: must come after "ls"/,
+    "backup create --cluster --accept-size": /^2 --accept-size: applies only to the backup of a volume/,
+    "backup --target s3 ls": /^2 --target: put this flag after the subcommand "ls"/,
     "backup ls": /^1 .* earlier release of tswarm; upgrade all managers first/,
     "backup verify data": /^1 verifying backups .* upgrade all managers first/,
     "volume create -l tswarm.backup.schedule=@daily data": /^2 --label: tswarm.backup.schedule has no effect here/,

@@ -55,7 +55,7 @@ const ANSWERED: readonly (readonly [string, RegExp])[] = [
   ["kill web", /"tsctl stop SERVICE"/],
   ["stack deploy", /^tsctl: --compose-file: a Compose file is required, as in -c compose.yaml$/m],
   ["swarm", /"tsctl init"/],
-  ["compose top", /leave out "compose": tsctl itself has up, down, ps/],
+  ["compose top", /leave out the word "compose", .* that tsctl has are up, down, ps/],
   ["compose up -d", /there is no compose.yaml/],
   ["run nginx", /"tsctl service create --name NAME --image IMAGE/],
   ["service update web --env A=1", /^tsctl: --env: use --env-add/],
@@ -72,7 +72,10 @@ const ANSWERED: readonly (readonly [string, RegExp])[] = [
   ],
   ["node ls --filter role=king", /^tsctl: --filter: role=king is not manager or worker\n$/],
   ["service logs web --until 1m --follow", /^tsctl: --until cannot be combined with --follow\n$/],
-  ["service create sleep 1 --name x", /^tsctl: --name: service flags must come before the command\n$/],
+  [
+    "service create sleep 1 --name x",
+    /^tsctl: --name: the flags of a service must come before the command that the service runs\n$/,
+  ],
 ];
 
 for (const [line, answer] of ANSWERED) {

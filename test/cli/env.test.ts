@@ -63,8 +63,8 @@ test("variables are set, imported and removed, and only a recorded reading shows
 test("a mistake stores nothing, and its message repeats no value", async (t) => {
   const { outcome, values, file } = await start(t);
   const mistakes: Record<string, RegExp> = {
-    [`set KEY ${PRIVATE}`]: /argument 1 has no "="/,
-    [`set A=1 ${PRIVATE}!=x`]: /argument 2 does not begin with the name of a variable/,
+    [`set KEY ${PRIVATE}`]: /argument 1 of "tsctl env set" has no "="/,
+    [`set A=1 ${PRIVATE}!=x`]: /argument 2 of "tsctl env set" does not begin with a valid variable name/,
     "set A=1 A=2": /A is given twice/,
     "set A=1 COMPOSE_PROJECT_NAME=other": /COMPOSE_PROJECT_NAME cannot be stored/,
     [`set KEY --from-file ${file("empty", "\n")}`]: /no value for KEY/,

@@ -147,7 +147,10 @@ test("something else serves the socket", async (t) => {
   try {
     const outcome = await tsctl(undefined, "node", "ls", "-s", socket);
     t.is(outcome.status, 1);
-    t.regex(outcome.stderr, /^tsctl: the server at \S+ is not tswarmd: [^\n]*\n$/);
+    t.regex(
+      outcome.stderr,
+      /^tsctl: the server at \S+ is not tswarmd \(use -s [^\n]*\n {2}The TLS handshake failed with: [^\n]*\n$/,
+    );
   } finally {
     server.close();
   }
@@ -162,7 +165,7 @@ test("a daemon that never answers", async (t) => {
     t.is(outcome.status, 1);
     t.is(
       outcome.stderr,
-      `tsctl: tswarmd at ${socket} did not respond within less than a second (use --timeout to change the limit)\n`,
+      `tsctl: tswarmd at ${socket} did not respond within 300 ms (use --timeout to change the limit)\n`,
     );
   } finally {
     for (const client of clients) client.destroy();

@@ -268,7 +268,7 @@ test("enable needs no email address, and accepts terms of service only with one"
   const { tsctl, output } = await twoNodes(t);
   const without = await tsctl("ingress", "enable");
   t.like(without, { status: 0, stdout: "HTTPS proxy enabled on host1, host2.\n" });
-  t.regex(without.stderr, /only from the private CA and from secrets/);
+  t.regex(without.stderr, /only certificates from the cluster's private CA, and those that you store as secrets/);
   t.notRegex(without.stderr + (await output("ingress", "inspect")), /terms of service|ACME directory/);
   t.regex((await tsctl(...ENABLE)).stderr, /^Enabling accepts the terms of service/);
 });
@@ -285,7 +285,10 @@ test("enable fails when no node matches, or with the problem of a node that does
   });
   const { status, stdout, stderr } = await tsctl("ingress", "enable", "--quiet");
   t.deepEqual([status, stdout], [1, ""]);
-  t.regex(stderr, /^host2: HAProxy is not installed\ntsctl: the HTTPS proxy is enabled, but 1 of 2 nodes serve/);
+  t.regex(
+    stderr,
+    /^host2: HAProxy is not installed\ntsctl: the HTTPS proxy is enabled, but it is ready on only 1 of 2 nodes/,
+  );
   t.is((await tsctl("ingress", "ls")).stderr, "HTTPS proxy on host2: HAProxy is not installed\n");
 });
 

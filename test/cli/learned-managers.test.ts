@@ -133,7 +133,7 @@ test("a caller without a valid certificate is told how to get one", async (t) =>
     t.is(status, 1);
     t.regex(
       oneLine(stderr),
-      /no client certificates in request; HOST:PORT needs a client certificate; .* with --certificate\n$/,
+      /no client certificates in request; a connection to a manager over TCP needs a client certificate; .* with --certificate\n$/,
     );
   }
   const expired = await tsctl("node ls");

@@ -196,7 +196,7 @@ for (const { command, call, isAutolocked } of LOST_ANSWERS) {
     for (const code of [status.DEADLINE_EXCEEDED, status.UNAVAILABLE]) {
       const lost = await failWith(code);
       t.is(lost.status, 1);
-      t.regex(lost.stderr, /^tsctl: warning: the cluster may have a new unlock key: .*"tsctl unlock-key"/);
+      t.regex(lost.stderr, /^tsctl: warning: the cluster may have a new unlock key, .*\n.*"tsctl unlock-key"/);
     }
     t.is((await failWith(status.INVALID_ARGUMENT)).stderr, "tsctl: no\n");
   });

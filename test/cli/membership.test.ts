@@ -73,7 +73,10 @@ test("an init with autolock that times out warns of a key that nobody has seen",
   });
   const outcome = await run(daemon, ["init", "--autolock"]);
   t.is(outcome.status, 1);
-  t.regex(outcome.stderr, /^tsctl: warning: the cluster may have a new unlock key: .*\n.*did not respond/);
+  t.regex(
+    outcome.stderr,
+    /^tsctl: warning: the cluster may have a new unlock key, .*\n.*"tsctl unlock-key".*\n.*did not respond/,
+  );
   t.notRegex((await run(daemon, ["init"])).stderr, /unlock key/);
 });
 
@@ -86,7 +89,10 @@ test("an init with autolock that is interrupted warns of a key that nobody has s
   });
   const { status: code, stderr } = await running.outcome;
   t.is(code, 130);
-  t.regex(stderr, /^tsctl: warning: the cluster may have a new unlock key: .*\ntsctl: interrupted\n$/);
+  t.regex(
+    stderr,
+    /^tsctl: warning: the cluster may have a new unlock key, .*\n.*"tsctl unlock-key".*\ntsctl: interrupted\n$/,
+  );
 });
 
 test("every flag of init reaches the daemon", async (t) => {

@@ -149,7 +149,8 @@ test("net members says once that a manager is too old for it", async (t) => {
   t.deepEqual(withOneLine(await tsctl(await cluster(t, [unknown, unknown]), "net", "members")), {
     status: 1,
     stdout: "",
-    stderr: "tsctl: a manager runs an older tswarm that cannot ask nodes; upgrade that manager\n",
+    stderr:
+      "tsctl: a manager runs an older tswarm, which cannot ask other nodes for their lists of peers; upgrade that manager\n",
   });
 });
 
@@ -164,7 +165,8 @@ test("net members shows a worker its own view, and no other", async (t) => {
     "PEER           ADDRESS     GOSSIP    TUNNEL   PATH",
     "n1xxxxxxxxxx   10.99.0.1   dead 3m   -        -",
   );
-  const stderr = "tsctl: warning: only the view of host2 is shown: no manager answers here\n";
+  const stderr =
+    "tsctl: warning: the output shows only what the node host2 knows about its peers\n  No manager can be reached through this node.\n";
   t.deepEqual(await members(), { status: 0, stdout, stderr });
   t.deepEqual(await members("self"), { status: 0, stdout, stderr: "" });
   const other = await members("host1");

@@ -31,14 +31,14 @@ test("network create --encrypted says which nodes cannot encrypt", async (t) => 
   peer.nodes = saying(problem);
   t.is(
     oneLine(await create("--encrypted", "pay")),
-    "tsctl: warning: no node supports IPsec encryption: the kernel has no ESP; until then, its tasks stay pending\n",
+    "tsctl: warning: no node supports IPsec encryption: the kernel has no ESP; tasks that use this network stay pending until a node supports the encryption\n",
   );
   t.is(await create("--opt", "encryption=wireguard", "back"), "");
   t.is(await create("open"), "");
   peer.nodes = [...saying(problem), ...saying({ "tswarm.encryption": "ipsec" })];
   t.is(
     await create("--encrypted", "--ingress", "edge"),
-    "tsctl: warning: 1 of 2 nodes (host1) cannot encrypt this network: published ports are unreachable there\n",
+    "tsctl: warning: 1 of 2 nodes (host1) cannot encrypt this network\n  The published ports of services cannot be reached on those nodes.\n",
   );
   t.regex(
     await create("--encrypted", "--opt", "encrypted=false", "no"),

@@ -198,7 +198,7 @@ test("an unsupported Docker flag is rejected with a reason", async (t) => {
   await refused(
     t,
     2,
-    /^tsctl: --read-only: a process uses the host's filesystem/,
+    /^tsctl: --read-only: this service has no image, .*a process uses the host's filesystem/is,
     "svc",
     "update",
     "web",

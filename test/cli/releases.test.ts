@@ -244,7 +244,7 @@ test("what ran before the first release can be restored, and half a rollback is 
   t.deepEqual(await history("{{.State}}"), ["found", "detached"]);
   t.regex(
     oneLine((await succeed("service rollback -d shop_web")).stderr),
-    /release 2 also changed shop_worker; to roll back the whole release, run "tsctl stack rollback shop"/,
+    /deployment of shop \(release 2\) also changed shop_worker; to roll back the whole release, run "tsctl stack rollback shop"/,
   );
   await succeed("stack rollback -d --yes shop");
   t.deepEqual(images(), ["web:0", "worker:0"]);

@@ -64,7 +64,10 @@ test("each command takes a short name", async (t) => {
   ]) {
     t.regex((await tsctl(line)).stderr, /shop_web/, line);
   }
-  t.regex((await tsctl("-p shop exec web ls")).stderr, /-p: use the service's full name/);
+  t.regex(
+    (await tsctl("-p shop exec web ls")).stderr,
+    /-p: "tsctl exec" does not have this flag.\s*use the service's full name/is,
+  );
   t.deepEqual(await tsctl("service logs web"), await tsctl("service logs shop_web"));
 });
 

@@ -182,7 +182,7 @@ test("--move-volumes leaves a member that could only join a sibling, says so, an
     status: 0,
     stdout: "host1\n",
     stderr:
-      'tsctl: warning: volume rows would share a node with another member of its service (node host2 has db.2); the volume stays on node host1; its task waits until that node is active again; to move the volume anyway, run "tsctl volume move rows --to NODE"\n',
+      'tsctl: warning: volume rows would share a node with another member of its service (node host2 has db.2); the data of two replicas would then be on one node and could be lost together, so the volume stays on node host1; the task that uses the volume cannot run until host1 is active again; to move the volume anyway, run "tsctl volume move rows --to NODE"\n',
   });
   t.is(availability(t), Availability.DRAIN);
 });

@@ -125,7 +125,7 @@ test("a locked log shows only its structure, and its entries with the unlock key
   const folder = await stateFolder(t, KEK);
   const without = await wal(folder);
   t.is(without.status, 1);
-  t.regex(without.stderr, /^tsctl: \S+keys\.json is locked \(use --unlock-key-file\): [^\n]+\n$/);
+  t.regex(without.stderr, /^tsctl: \S+keys\.json is locked by autolock, [^\n]+\n[^\n]+ --unlock-key-file\.\n$/);
   t.regex(without.stdout, /LOCKED: encrypted with unknown key [0-9a-f]{16}/);
   t.notRegex(without.stdout, /entry/);
   const keyFile = join(folder, "key");

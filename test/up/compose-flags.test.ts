@@ -68,7 +68,7 @@ for (const command of COMMANDS) {
       if (await isAccepted(words)) continue;
       const { status, stdout, stderr } = await execute(words);
       t.deepEqual([status, stdout], [2, ""], words.join(" "));
-      t.regex(oneLine(stderr), /^tsctl: (?:-[\w-]+|unknown command \w+): .{10,}\n$/, words.join(" "));
+      t.regex(oneLine(stderr), /^tsctl: (?:-[\w-]+:|unknown command \w+;) .{10,}\n$/, words.join(" "));
     }
     t.true(lines.length > 12);
   });

@@ -171,9 +171,11 @@ async function cancelBackup(invocation: Invocation, manager: Connection, subject
   const running = (await getBackups(manager)).statuses
     .flatMap(({ run }) => (run && !hasRunEnded(run) ? run : []))
     .find(({ volume, target }) => volume === subject.volume && [target, ""].includes(subject.target));
-  if (!running) throw new CommandError(`${subjectText(subject)} is not being backed up`);
+  if (!running)
+    throw new CommandError(`there is nothing to cancel, because no backup of ${subjectText(subject)} is in progress`);
   const run = await manager.call(BackupsService.cancelBackupRun, { id: running.id });
-  if (isComplete(run)) throw new CommandError(`the backup of ${subjectText(subject)} is complete already`);
+  if (isComplete(run))
+    throw new CommandError(`the backup of ${subjectText(subject)} was not cancelled, because it has already finished`);
   const left = run.snapshot ? `backup ${shortSnapshotId(run.snapshot)} stays, unchecked` : "earlier backups are kept";
   tell(invocation, `the backup of ${subjectText(subject)} was cancelled; ${left}`);
   if (invocation.settings.format === "json") printJson(invocation, []);

@@ -19,7 +19,10 @@ function addFlags(command: Command): void {
 const create: Action = async (invocation) => {
   const subject = subjectOf(invocation);
   if (subject.volume === "")
-    new FlagReader(invocation.flags).refuse(["--accept-size", "--ignore-budget"], "requires a volume");
+    new FlagReader(invocation.flags).refuse(
+      ["--accept-size", "--ignore-budget"],
+      "applies only to the backup of a volume, not to --cluster",
+    );
   if (invocation.flags.cancel === true) {
     new FlagReader(invocation.flags).refuse(
       ["--ignore-budget", "--new-repository"],

@@ -28,7 +28,7 @@ export async function refuseVolume(invocation: Invocation, word: string): Promis
   if (!(await isKnownVolume(await invocation.connect(), volume))) return;
   const command = backupCommand({ volume, target: "" });
   throw new UsageError(
-    `${word} is a volume, but this command writes the cluster's state to a file; for a file of that name, write ./${word}; to back up the volume, run "${command}"`,
+    `${word} is a volume, but "tsctl backup FILE" saves only the cluster's state, and no volume; to save the cluster's state in a file of that name, write ./${word}; to back up the volume, run "${command}"`,
   );
 }
 

@@ -72,9 +72,12 @@ const backUp: Action = async (invocation) => {
   await refuseVolume(invocation, invocation.args[0] ?? "");
   if (target === undefined && invocation.args.length === 0)
     throw new UsageError(
-      'specify a FILE for the cluster\'s state, or a subcommand, as in "tsctl backup create VOLUME"',
+      `specify what to back up; to save the cluster's state in a file, run "tsctl backup FILE"; to back up a volume, run "tsctl backup create VOLUME"`,
     );
-  if (target !== undefined && invocation.args.length > 0) throw new UsageError("specify either FILE or --target");
+  if (target !== undefined && invocation.args.length > 0)
+    throw new UsageError(
+      "FILE cannot be combined with --target; to save the cluster's state in a file, leave out --target; to send the backup to the backup target, leave out FILE",
+    );
   if (target === undefined) {
     flags.refuse(["--cancel", "--detach", "--quiet"], "requires --target");
     return writeBackup(invocation);
@@ -95,7 +98,10 @@ export const BACKUP_COMMAND: CommandDefinition = {
       .option("--target <backup-target>", "Back up to a backup target instead of a file");
     addRunFlags(command).hook("preSubcommand", (_, subcommand) => {
       const early = ["--key-file", "--target", "--cancel", "--detach", "--quiet"];
-      new FlagReader(command.opts()).refuse(early, `must come after "${subcommand.name()}"`);
+      new FlagReader(command.opts()).refuse(
+        early,
+        `put this flag after the subcommand "${subcommand.name()}", not before it`,
+      );
     });
     // The help shows "tsctl backup create --cluster" instead of the flags for a target.
     for (const option of command.options) option.hideHelp(option.long !== "--key-file");

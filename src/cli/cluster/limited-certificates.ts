@@ -52,7 +52,10 @@ export async function limitWarnings(connection: Connection, limit: ClientLimit):
       : [];
   });
   return [
-    ...missing.map((name) => `${limit.kind} ${name} does not exist, and this certificate cannot create it`),
+    ...missing.map(
+      (name) =>
+        `${limit.kind} ${name} does not exist, and a client with the new limited certificate cannot create it; check the name, or first create the ${limit.kind} as an administrator`,
+    ),
     ...withAccess,
   ];
 }

@@ -65,7 +65,9 @@ export async function warnOfUnseenKey<T>(terminal: Terminal, step: Promise<T>): 
     return await Promise.race([step, interrupted]);
   } catch (error) {
     if (error === interruption || error instanceof TimeoutError || hasStatus(error, Status.UNAVAILABLE))
-      printWarnings(terminal, [`the cluster may have a new unlock key: ${SAVE_UNLOCK_KEY}`]);
+      printWarnings(terminal, [
+        `the cluster may have a new unlock key, because this command ended before the managers answered; ${SAVE_UNLOCK_KEY}`,
+      ]);
     throw error;
   } finally {
     endListening();

@@ -67,7 +67,7 @@ function localHost({ settings }: Invocation): string {
   const path = dockerSocket(settings.socket);
   if (!existsSync(path)) {
     throw new CommandError(
-      `cannot connect to ${path}; either tswarmd is not running, or it was started with --no-docker-api`,
+      `cannot connect to ${path}; this is the socket on which tswarmd serves the Docker API, and it does not exist; either tswarmd is not running, or it was started with --no-docker-api`,
     );
   }
   try {
@@ -100,14 +100,14 @@ async function remoteHost(invocation: Invocation, managers: readonly SshSocket[]
 /** Docker's contexts have no setting for a key, so its ssh finds one only in the agent or in ssh's configuration. */
 function lacksKey({ host }: SshSocket, files: readonly string[]): DetailedError {
   return new DetailedError(
-    `docker cannot log in to ${host}`,
+    `the docker command cannot log in to the host ${host} over SSH`,
     [
       "The context of tsctl names an SSH key file, but a Docker context has no setting for a key file.",
       "Add these lines to ~/.ssh/config, then run this command again:",
       `  Host ${host}`,
       ...files.map((file) => `    IdentityFile "${file}"`),
     ],
-    [["Or, until your ssh-agent ends", `ssh-add ${files.map(quote).join(" ")}`]],
+    [["Or load the key into your running ssh-agent", `ssh-add ${files.map(quote).join(" ")}`]],
   );
 }
 

@@ -92,7 +92,10 @@ const updateContext: Action = async ({ args: [name = ""], flags, settings: { giv
   const certificate = readCertificate(given.certificate);
   changeContexts(terminal.env, (known) => {
     const old = contextNamed(known, name, "context update");
-    if (!old) throw new UsageError("the default context cannot be changed");
+    if (!old)
+      throw new UsageError(
+        'the default context cannot be changed, because it is built in; to save another address, run "tsctl context create NAME -s ADDRESS"',
+      );
     const text = given.socket ?? addressesOf(old).join(",");
     const { kind } = parseSocketAddress(text, given.socket === undefined ? `context ${name}` : "--socket");
     if (kind !== "tcp" && certificate !== undefined)
@@ -102,7 +105,7 @@ const updateContext: Action = async ({ args: [name = ""], flags, settings: { giv
     // The context may hold the only copy of the key.
     if (kind !== "tcp" && canLearn(old))
       throw new UsageError(
-        `context ${name} was not changed, because it would lose its certificate; the new address ${text} uses no certificate; the context may hold the only copy of the certificate's key; create another context for the new address`,
+        `context ${name} was not changed, because it would lose its certificate; the new address ${text} uses no certificate; the context may hold the only copy of the certificate's key; to create another context for the new address, run "tsctl context create NAME -s ADDRESS"`,
       );
     const { socket, fallbacks, learned, ...rest } = old;
     // New addresses may be those of a restored copy of the cluster, whose CA would verify the former managers too.
@@ -185,7 +188,9 @@ const removeContexts: Action = async (invocation: Invocation) => {
       if (name === DEFAULT_CONTEXT) throw new UsageError("the default context cannot be removed");
       contextNamed(known, name, "context rm");
       if (name === known.current && !isForced) {
-        throw new UsageError(`context ${name} is in use; add --force, or first run "tsctl context use default"`);
+        throw new UsageError(
+          `context ${name} is in use, so it was not removed; to remove it anyway and switch to the default context, add --force`,
+        );
       }
     }
     const contexts = Object.fromEntries(Object.entries(known.contexts).filter(([name]) => !args.includes(name)));

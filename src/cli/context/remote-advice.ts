@@ -10,8 +10,10 @@ const ISSUE = "tsctl cluster client-certificate NAME";
 
 /** Returns the text that follows a manager's "no client certificates in request". */
 export function certificateAdvice({ tls, context }: Pick<Settings, "tls" | "context">): string {
-  const cause = tls ? "the manager has not accepted the client certificate" : "HOST:PORT needs a client certificate";
-  const use = context === undefined ? "pass its file with --certificate" : `"${renewal(context)}" here`;
+  const cause = tls
+    ? "the manager has not accepted the client certificate"
+    : "a connection to a manager over TCP needs a client certificate";
+  const use = context === undefined ? "pass the resulting file with --certificate" : `"${renewal(context)}" here`;
   return `; ${cause}; run "${ISSUE}" on a manager, then ${use}`;
 }
 

@@ -21,7 +21,12 @@ const NAME = /^[a-zA-Z0-9][a-zA-Z0-9_.+-]{0,62}$/;
 
 /** @throws UsageError */
 export function checkContextName(name: string): void {
-  if (!NAME.test(name) || name === DEFAULT_CONTEXT) throw new UsageError(`invalid context name "${name}"`);
+  if (NAME.test(name) && name !== DEFAULT_CONTEXT) return;
+  const advice =
+    name === DEFAULT_CONTEXT
+      ? "the built-in context has that name; choose another name"
+      : "use up to 63 letters, digits, dots, _, + and -, and begin with a letter or digit";
+  throw new UsageError(`invalid context name "${name}"; ${advice}`);
 }
 
 export function sshContext(managers: readonly SshSocket[]): Context {

@@ -28,11 +28,13 @@ export async function openLogKeys(
   try {
     const state = await KeyFile.look(file);
     if (state === "missing") {
-      say(`key file ${path} not found: showing only unencrypted data`);
+      say(`key file ${path} not found, so only unencrypted data is shown`);
       return NO_KEYS;
     }
     if (state === "sealed" && unlockKeyFile === undefined) {
-      say(`${path} is locked (use --unlock-key-file): showing only unencrypted data`);
+      say(
+        `${path} is locked by autolock, so only unencrypted data is shown; to see the encrypted data too, pass the unlock key with --unlock-key-file`,
+      );
       return NO_KEYS;
     }
     const kek = state === "sealed" ? parseUnlockKey(await readUnlockKey(unlockKeyFile!, terminal)) : undefined;

@@ -42,7 +42,7 @@ export const ENV_GET_COMMAND: CommandDefinition = {
     if (!Object.hasOwn(values, name)) {
       const list = tsctl("env ls", ...projectArguments(invocation, project));
       throw new NotFoundError(
-        `project ${project} has no stored variable ${name} that you may read; to list the names, run "${list}"`,
+        `project ${project} has no stored variable ${name}, or your client certificate is not allowed to read it; to list the names, run "${list}"`,
       );
     }
     if (invocation.settings.format === "json") printJson(invocation, { name, value: values[name] });

@@ -26,7 +26,10 @@ export async function givenValues(invocation: Invocation): Promise<Values> {
   if (isNameAlone) return { [checkedName(args[0]!, 0)]: await readValue(invocation, args[0]!, file) };
   const pairs = args.map((argument, at) => {
     const end = argument.indexOf("=");
-    if (end < 0) throw new UsageError(`argument ${at + 1} has no "="; write NAME=VALUE, and quote a value with spaces`);
+    if (end < 0)
+      throw new UsageError(
+        `argument ${at + 1} of "tsctl env set" has no "="; write NAME=VALUE, and quote a value with spaces`,
+      );
     return [checkedName(argument.slice(0, end), at), argument.slice(end + 1)] as const;
   });
   const [twice] = pairs.find(([name], at) => pairs.findIndex(([other]) => other === name) < at) ?? [];
@@ -43,23 +46,28 @@ export async function importedValues({ terminal }: Invocation, file: string): Pr
   // The name after such a dollar is often the rest of a password.
   if (unset.size > 0) {
     throw new UsageError(
-      `nothing was imported, because a value in ${shown} refers with $ to a variable that is not set; if the $ is part of the value, as in a password, put the value in single quotes`,
+      `nothing was imported, because a value in ${shown} contains $NAME, and no variable of that name is set; if the $ is meant literally, as in a password, put the value in single quotes`,
     );
   }
   const kept = Object.keys(all).filter(choosesProject);
   if (kept.length > 0) {
     printWarnings(terminal, [
-      `some variables were not stored: ${nameList(kept)}; a variable that selects the project, its files or the cluster must stay in .env or in the shell`,
+      `some variables were not stored: ${nameList(kept)}; such variables tell tsctl or docker which project, files or cluster to use, so storing them in the cluster would have no effect; keep them in .env or in the shell`,
     ]);
   }
   const entries = Object.entries(all).filter(([name]) => !choosesProject(name));
-  if (entries.length === 0) throw new UsageError(`${shown} has no variable to store`);
+  if (entries.length === 0)
+    throw new UsageError(
+      `nothing was imported, because ${file === "-" ? shown : `the file ${shown}`} contains no variable to store`,
+    );
   return Object.fromEntries(entries);
 }
 
 function checkedName(name: string, at: number): string {
   if (isVariableName(name)) return name;
-  throw new UsageError(`argument ${at + 1} does not begin with the name of a variable, such as DB_PASSWORD`);
+  throw new UsageError(
+    `argument ${at + 1} of "tsctl env set" does not begin with a valid variable name; write NAME=VALUE, with a name such as DB_PASSWORD`,
+  );
 }
 
 /** The line break that `echo` and editors add is no part of the value. */

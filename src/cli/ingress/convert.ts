@@ -79,7 +79,7 @@ function failureOf({ services, notes, lacksFiles, lacksSettings }: Conversion, h
     : "";
   const state =
     closed.length > 0
-      ? `: some labels name a placeholder policy ${UNCONVERTED}…; the cluster refuses those labels until you create that policy or remove it from the label`
+      ? `; some routes might let in more clients than Traefik did, so their new labels name an access policy ${UNCONVERTED}NAME that does not exist; you cannot deploy such a route until you create that policy, or remove the policy's name from the label`
       : "";
   return `not everything was converted${state}${retry}${accept}`;
 }

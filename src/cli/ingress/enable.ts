@@ -20,7 +20,8 @@ import { laggards, printLaggards, waitForProxies } from "./wait.js";
 const SELF_REPORTED = /^\s*(node\.hostname|engine\.labels\.)/i;
 
 const WITHOUT_ACME =
-  "without an email address, certificates come only from the private CA and from secrets; " +
+  "no public certificates will be requested, because no email address is set; " +
+  "the HTTPS proxy uses only certificates from the cluster's private CA, and those that you store as secrets; " +
   `to use Let's Encrypt too, run "tsctl ingress enable --email ADDRESS"`;
 
 /** Implements `tsctl ingress enable`. */
@@ -64,7 +65,7 @@ const enableIngress: Action = async (invocation) => {
   if (proxies.length === 0) {
     const wanted = settings.constraints.join(" and ") || "its constraints";
     throw new CommandError(
-      `the HTTPS proxy is enabled, but no node matches ${wanted}; label a node with "tsctl node update --label-add", or change --constraint`,
+      `the HTTPS proxy is enabled, but no node matches ${wanted}, so the proxy runs nowhere; label a node with "tsctl node update --label-add", or run this command again with another --constraint`,
     );
   }
   if (laggards(status).length > 0) {
@@ -72,10 +73,10 @@ const enableIngress: Action = async (invocation) => {
     const serving = proxies.filter(({ isCurrent }) => isCurrent).length;
     const state =
       serving < proxies.length
-        ? `${serving} of ${proxies.length} nodes serve`
+        ? `it is ready on only ${serving} of ${proxies.length} nodes`
         : "it still runs on a node that no longer matches the constraints";
     throw new CommandError(
-      `the HTTPS proxy is enabled, but ${state}; the nodes keep trying; see "tsctl ingress inspect"`,
+      `the HTTPS proxy is enabled, but ${state}; the nodes keep trying to apply the settings; to see the state of each node, run "tsctl ingress inspect"`,
     );
   }
   printOutcome(invocation, status, `HTTPS proxy enabled on ${nameList(proxies.map(({ hostname }) => hostname))}.`);
@@ -156,7 +157,10 @@ function warningsOf({ before, after }: SettingsChange, named: Partial<IngressSet
       (one) => !after.dns?.domains.some((kept) => kept.toLowerCase().replace(/^\*\.|\.$/g, "") === one),
     ),
   ];
-  if (dropped.length > 0) warnings.push(`the new settings replace ${nameList(dropped)}`);
+  if (dropped.length > 0)
+    warnings.push(
+      `these earlier values were removed from the settings of the HTTPS proxy: ${nameList(dropped)}; a repeatable flag replaces its whole list, so give all the values that you want to keep`,
+    );
   if (named.constraints?.every((one) => SELF_REPORTED.test(one)) && named.constraints.length > 0) {
     warnings.push(
       "any node can make itself match this constraint, because it reports its own host name and engine labels; to keep the TLS keys away from untrusted nodes, use node.labels.* instead",

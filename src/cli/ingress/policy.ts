@@ -72,7 +72,10 @@ function readSettings(pairs: readonly string[]): Record<string, string> {
   const settings = new Map<string, string>();
   for (const [index, pair] of pairs.entries()) {
     const [, key, text = ""] = /^(?:tswarm\.http\.)?([^=]+)=(.*)$/s.exec(pair) ?? [];
-    if (key === undefined) throw new UsageError(`setting ${index + 1} is not KEY=VALUE, such as compress=true`);
+    if (key === undefined)
+      throw new UsageError(
+        `setting ${index + 1} on the command line is not in the form KEY=VALUE; write each setting like compress=true`,
+      );
     if (settings.has(key)) throw new UsageError(`${key} is given twice; separate the items of a list by commas`);
     settings.set(key, text);
   }

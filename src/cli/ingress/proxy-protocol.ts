@@ -31,6 +31,6 @@ export async function checkSenders({ terminal }: Invocation, connection: Connect
   const covered = [...nodes.map(nodeName).sort(), ...(isCovered(bridge) ? [`the gateway subnet ${bridge}`] : [])];
   if (covered.length === 0) return;
   printWarnings(terminal, [
-    `--proxy-protocol-from includes addresses that the cluster's own tasks connect from (${nameList(covered)}); the HTTPS proxy treats those tasks as a load balancer, so a task can forge its client address; ordinary requests from those tasks fail, because they have no PROXY header; list only the load balancer's addresses in --proxy-protocol-from`,
+    `--proxy-protocol-from includes addresses that the cluster's own tasks connect from (${nameList(covered)}); the HTTPS proxy treats those tasks as a load balancer, and expects a PROXY header from them; a task that sends the header can forge its client address; a task that sends an ordinary request without the header is refused; list only the load balancer's addresses in --proxy-protocol-from`,
   ]);
 }

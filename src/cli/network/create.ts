@@ -119,7 +119,8 @@ function readAddressing(flags: FlagReader) {
     ["--gateway", gateways],
     ["--ip-range", ranges],
   ] as const) {
-    if (texts.length > subnets.length) throw new UsageError(`${flag}: specified more often than --subnet`);
+    if (texts.length > subnets.length)
+      throw new UsageError(`${flag}: specified more often than --subnet; give each ${flag} a --subnet of its own`);
   }
   subnets.forEach((subnet, at) => {
     const other = subnets.slice(0, at).find((earlier) => overlaps(earlier, subnet));

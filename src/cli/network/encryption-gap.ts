@@ -13,9 +13,13 @@ export function encryptionGap(encryption: Encryption, isIngress: boolean, nodes:
   const unable = known.filter((node) => !canEncrypt(node, [encryption]));
   if (unable.length === 0) return undefined;
   const advice = encryptionAdvice(encryption, known);
-  if (advice)
-    return `${advice}; until then, ${isIngress ? "published ports are unreachable" : "its tasks stay pending"}`;
+  if (advice) {
+    const effect = isIngress
+      ? "the published ports of services cannot be reached"
+      : "tasks that use this network stay pending";
+    return `${advice}; ${effect} until a node supports the encryption`;
+  }
   const names = unable.slice(0, MAX_NAMED).map(nodeName).join(", ");
   const which = `${unable.length} of ${known.length} nodes (${names}${unable.length > MAX_NAMED ? " …" : ""})`;
-  return `${which} cannot encrypt this network: ${isIngress ? "published ports are unreachable there" : "its tasks run on the other nodes"}`;
+  return `${which} cannot encrypt this network; ${isIngress ? "the published ports of services cannot be reached on those nodes" : "tasks that use this network run only on the other nodes"}`;
 }

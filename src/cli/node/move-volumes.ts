@@ -60,7 +60,7 @@ export async function drainWithVolumes(
   });
   const warnings = [...staying].map(
     ([volume, refusal]) =>
-      `${refusal}; the volume stays on node ${name}; its task waits until that node is active again; to move the volume anyway, run "tsctl volume move ${volume} --to NODE"`,
+      `${refusal}; the data of two replicas would then be on one node and could be lost together, so the volume stays on node ${name}; the task that uses the volume cannot run until ${name} is active again; to move the volume anyway, run "tsctl volume move ${volume} --to NODE"`,
   );
   printWarnings(invocation.terminal, warnings);
 }

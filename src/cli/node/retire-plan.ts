@@ -78,7 +78,7 @@ export function planRefusal({ moves, unplaced }: DrainPlan): string | undefined 
       })),
     ...unplaced.map(({ serviceName: name, reason }) => ({
       name,
-      text: `no other active node can run ${name}: ${reason}; add a node, or change, scale down or remove the service`,
+      text: `no other active node can run ${name}; the scheduler reports: ${reason}; to free the node, you can add a suitable node, or change, scale down or remove the service`,
     })),
   ];
   if (others.length === 0) return first?.text;

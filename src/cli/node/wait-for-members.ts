@@ -22,7 +22,7 @@ export async function waitForMembers(invocation: Invocation, manager: Connection
   const told = new Set<string>();
   let left: readonly string[] = [];
   const outcome = () =>
-    `do not shut ${name} down while it runs ${nameList(left) || "tasks of services with tswarm.max-unavailable"}`;
+    `do not shut ${name} down until these tasks have stopped on it: ${nameList(left) || "those of services with the label tswarm.max-unavailable"}`;
   await followOperation(invocation, manager, outcome, (connection, options) => {
     const attempt = async () => {
       const members = await readMembers(connection, node.id);

@@ -1,11 +1,12 @@
 /** Lists the flags of `docker service create` and `update` that have no meaning here, or none for processes, with what to do instead. */
 
+const NO_CONTAINER = "this service has no image, so it runs as a process on the host, not in a container";
 const OUTPUT = "only containers have log drivers; nodes store the recent output of processes themselves";
 const SYSCTL = "kernel parameters can only be set for containers";
 const LABEL =
   "only containers have their own labels; use --label for service labels, and --env for the hooks and checks of a process";
 const NO_IMAGE = "a process has no image";
-const DEVICES = "a process sees the host's devices; choose a --user that has permission to open them";
+const DEVICES = `${NO_CONTAINER}; a process sees the host's devices; choose a --user that has permission to open them`;
 
 const REASONS: Readonly<Record<string, string>> = {
   "--credential-spec": "only supported for Windows containers",
@@ -24,21 +25,19 @@ export const CONTAINERS_ONLY: Readonly<Record<string, string>> = {
   "--entrypoint": "specify a process's command after the flags, such as -- node server.js",
   "--gpus": DEVICES,
   "--image": "the service runs a process and has no image",
-  "--init": "a process always runs under an init that reaps orphaned processes",
+  "--init": `${NO_CONTAINER}; a process always runs under an init that reaps orphaned processes; leave this flag out`,
   "--log-driver": OUTPUT,
   "--log-opt": OUTPUT,
   "--no-resolve-image": NO_IMAGE,
   "--oom-score-adj": "the OOM score of a process cannot be set; use --limit-memory and --reserve-memory",
-  "--privileged": "use --cap-add to add capabilities to a process",
+  "--privileged": `${NO_CONTAINER}; use --cap-add to add capabilities to a process`,
   "--pull": NO_IMAGE,
-  "--read-only":
-    "a process uses the host's filesystem; choose a --user without write permission, or use readonly mounts",
-  "--security-opt":
-    "a process uses the host's security policy; use --cap-add and --cap-drop to change its capabilities",
+  "--read-only": `${NO_CONTAINER}; a process uses the host's filesystem, which this flag cannot make read-only; choose a --user without write permission, or use readonly mounts`,
+  "--security-opt": `${NO_CONTAINER}; a process uses the host's security policy; use --cap-add and --cap-drop to change its capabilities`,
   "--sysctl": SYSCTL,
   "--sysctl-add": SYSCTL,
   "--sysctl-rm": SYSCTL,
-  "--tty": "a process cannot have a TTY",
+  "--tty": `${NO_CONTAINER}; a process cannot have a TTY`,
   "--with-registry-auth": NO_IMAGE,
 };
 

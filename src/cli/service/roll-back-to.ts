@@ -42,9 +42,13 @@ export async function rollBackToRevision(
   // Those who go back to an earlier image rarely think of the scale that the service had then.
   const before = replicasOf(service.spec);
   const after = replicasOf(spec);
+  const keep =
+    before === undefined || after === undefined
+      ? ""
+      : `; to undo only that change, run "tsctl service scale ${service.spec?.annotations?.name}=${before}"`;
   if (before !== after)
     printWarnings(terminal, [
-      `the rollback to revision ${number} also changes the replicas from ${before} to ${after}`,
+      `the rollback to revision ${number} also changes the replicas from ${before} to ${after}${keep}`,
     ]);
 }
 
@@ -81,7 +85,7 @@ export async function warnOfHalfRelease(
   const others = changed.filter(({ id }) => id !== service.id).map(({ name }) => name);
   if (others.length === 0 || others.length === changed.length) return;
   printWarnings(terminal, [
-    `release ${newest!.number} also changed ${others.join(", ")}; to roll back the whole release, run "tsctl stack rollback ${stack}"`,
+    `only this service is rolled back, but the last deployment of ${stack} (release ${newest!.number}) also changed ${others.join(", ")}; to roll back the whole release, run "tsctl stack rollback ${stack}"`,
   ]);
 }
 

@@ -46,7 +46,7 @@ export const scaleServices: Action = async (invocation) => {
 function pauseWarnings(service: Service): readonly string[] {
   if (!isPaused(service)) return [];
   return [
-    `service ${serviceName(service)} is scaled, but its earlier update is still paused; scaling does not resume an update`,
+    `service ${serviceName(service)} was scaled, but its earlier update is still paused; a change of the number of replicas does not resume an update; to see why the update is paused, run "tsctl why ${serviceName(service)}"`,
   ];
 }
 

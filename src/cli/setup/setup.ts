@@ -74,7 +74,7 @@ async function observe(login: RootLogin, progress: HostProgress): Promise<HostFa
 
 function refuse({ terminal }: Invocation, problems: readonly Finding[]): never {
   terminal.writeError(`\n${problemsText(problems)}`);
-  throw new CommandError("setup cannot begin; nothing was changed");
+  throw new CommandError("setup cannot begin until the problems above are fixed; nothing was changed");
 }
 
 async function planAndApply(

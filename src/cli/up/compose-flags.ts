@@ -7,6 +7,8 @@ function each(flags: string, answer: string): Answers {
   return Object.fromEntries(flags.split(" ").map((flag) => [flag, answer]));
 }
 
+export const NO_WATCH =
+  'there is no watch mode; after each edit, run "tsctl up" again, which updates only the services that have changed';
 const GRACE = "set stop_grace_period in the file; to limit the wait, give --timeout a unit, such as --timeout 60s";
 const AS_WRITTEN = "config always checks the files and fills in their variables; leave this flag out";
 
@@ -38,7 +40,7 @@ const BY_COMMAND: Readonly<Record<string, Answers>> = {
     ...each("--no-start", 'use "tsctl pull" and "tsctl build" to prepare, or "tsctl up --dry-run" to check'),
     ...each("--wait-timeout", "use --timeout, such as --timeout 60s"),
     ...each("-t --stop-timeout", GRACE),
-    ...each("-w --watch", 'run "tsctl up" after each edit; it replaces only the services that have changed'),
+    ...each("-w --watch", NO_WATCH),
     ...each("--menu", "up has no menu; leave this flag out"),
     ...each("--quiet-build", "use --quiet"),
     ...each(
@@ -51,7 +53,10 @@ const BY_COMMAND: Readonly<Record<string, Answers>> = {
       "-v --volumes",
       'down never deletes data; without this flag, down lists the volumes that stay; delete those with "tsctl volume rm"',
     ),
-    ...each("--rmi", 'use "tsctl image prune" afterwards'),
+    ...each(
+      "--rmi",
+      '"tsctl down" does not remove images; leave this flag out; to remove unused images afterwards, run "tsctl image prune"',
+    ),
     ...each("--profile", "down removes the services of all profiles; leave this flag out"),
     ...each("-t --stop-timeout", GRACE),
   },

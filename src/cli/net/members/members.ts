@@ -40,8 +40,10 @@ const showMembers: Action = async (invocation) => {
     const own = error instanceof ClientError ? await unlessFailed(ownView(invocation, argument)) : undefined;
     if (!own) throw error;
     if (argument === undefined) {
-      const reason = nodes.length > 0 ? (error as Error).message : "no manager answers here";
-      printWarnings(invocation.terminal, [`only the view of ${own.hostname} is shown: ${reason}`]);
+      const reason = nodes.length > 0 ? (error as Error).message : "no manager can be reached through this node";
+      printWarnings(invocation.terminal, [
+        `the output shows only what the node ${own.hostname} knows about its peers; ${reason}`,
+      ]);
     }
     await printView(invocation, own, hostnamesOf(nodes));
   }

@@ -53,11 +53,12 @@ export async function askForViews(
       return error instanceof UnknownCallError
         ? ({
             status: "older manager",
-            reason: "a manager runs an older tswarm that cannot ask nodes; upgrade that manager",
+            reason:
+              "a manager runs an older tswarm, which cannot ask other nodes for their lists of peers; upgrade that manager",
           } as const)
         : ({
             status: "older agent",
-            reason: `node ${name} runs an older tswarm without gossip; upgrade that node`,
+            reason: `node ${name} runs an older tswarm, which cannot list its peers; upgrade that node`,
           } as const);
     }
   });

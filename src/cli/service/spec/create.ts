@@ -50,7 +50,7 @@ export interface ServiceDraft {
 /** Chooses a random name for a service without one. @throws UsageError when --name seems to be in the wrong place */
 function nameFor(args: readonly string[]): string {
   if (args.some((arg) => /^--name(?:=|$)/.test(arg)))
-    throw new UsageError("--name: service flags must come before the command");
+    throw new UsageError("--name: the flags of a service must come before the command that the service runs");
   return randomName();
 }
 
