@@ -13,7 +13,7 @@ const WORKER =
   "This node is not a swarm manager. Worker nodes can't be used to view or modify cluster state. Please run this command on a manager node or promote the current node to a manager.";
 const LOCKED =
   'Swarm is encrypted and needs to be unlocked before it can be used. Please use "tsctl unlock" to unlock it.';
-const SEE_LOG = 'to see the log of tswarmd, run "journalctl -u tswarmd"';
+const SEE_LOG = 'to see the logs, run "journalctl -u tswarmd -u tswarm-manager"';
 
 /** Turns the node's state into the error of a command that needs a manager. */
 export function noManagerError(info: NodeInfoResponse): CommandError {

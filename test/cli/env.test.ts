@@ -39,7 +39,7 @@ test("variables are set, imported and removed, and only a recorded reading shows
   const dotenv = file("dotenv", `COMPOSE_FILE=x.yaml\r\nKEY=${PRIVATE}\r\nexport NEW='a$b' # note\r\n`);
   t.regex(
     (await env(`import ${dotenv}`)).stderr,
-    /not stored.*: COMPOSE_FILE\n.* in the shell\.\n1 variable of project shop stored/,
+    /not stored.*: COMPOSE_FILE\n.* no effect\.\n.* in the shell\.\n1 variable of project shop stored/,
   );
   const stale = file("stale", "KEY=leaked\nOTHER=1\n");
   t.regex(oneLine((await env(`import ${stale}`, 1)).stderr), /nothing was stored.* KEY; .*--replace/);

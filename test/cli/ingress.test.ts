@@ -126,7 +126,7 @@ test("the senders of the PROXY protocol reach the nodes, and outlast a client th
   const { stderr } = await from("127.0.0.0/8,172.16.0.0/12");
   t.regex(
     stderr.replace(/\s+/g, " "),
-    /includes addresses .*host2.* the gateway subnet 172.18.0.0\/16\).*a task can forge/,
+    /includes addresses .*host2.* the gateway subnet 172.18.0.0\/16\).*task that sends the header can forge/,
   );
   t.is((await from("")).status, 0);
   t.is(nodes[1].configs.at(-1)!.proxyProtocol, undefined);
@@ -258,7 +258,10 @@ test("the DNS provider's secret is checked, stays on the managers, and is kept f
 
   await output("ingress", "enable", "--dns-provider", "httpreq", "--dns-endpoint", "https://other.invalid");
   t.like((await stored()).dns, { provider: "httpreq", secret: "", domains: ["shop.test"] });
-  t.regex((await tsctl("ingress", "enable", "--dns-provider", "")).stderr, /replace shop.test/);
+  t.regex(
+    (await tsctl("ingress", "enable", "--dns-provider", "")).stderr,
+    /were removed from the settings of the HTTPS proxy: shop.test/,
+  );
   t.is((await stored()).dns, undefined);
   const wildcard = routed("any", 0, { "tswarm.http.host": "*.shop.test", "tswarm.http.certificate": "acme" });
   await t.throwsAsync(host.call(ControlService.createService, wildcard), { message: /needs DNS-01/ });
