@@ -10,7 +10,10 @@ const MAX_PATH_BYTES = 107;
 /** Reads `/run/x.sock`, `unix:///run/x.sock`, `host:4242`, `[::1]:4242`, `tcp://host:4242`, `a:4242,b:4242` or `ssh://user@a,ssh://user@b`. @throws UsageError */
 export function parseSocketAddress(text: string, flag: string): SocketAddress {
   if (text.startsWith("ssh://")) return sshAddress(text.split(",").map((one) => parseSshSocket(one.trim(), flag)));
-  if (/,\s*ssh:\/\//.test(text)) throw new UsageError(`${flag}: use ssh:// for all managers or for none`);
+  if (/,\s*ssh:\/\//.test(text))
+    throw new UsageError(
+      `${flag}: the list mixes ssh:// addresses with other addresses; use ssh:// for all managers or for none`,
+    );
   if (/^[^/]*@[^/]*$/.test(text) && !text.startsWith("unix:")) {
     throw new UsageError(`${flag}: an SSH address begins with ssh://, as in ssh://root@host1`);
   }

@@ -131,5 +131,5 @@ test("task stats calls each node once, and reports missing samples", async (t) =
     [["web.1", "", 4]],
   );
   peer.tasks = () => [];
-  t.is((await tsctl(peer, "task", "stats")).stderr, "tsctl: no matching task is running\n");
+  t.is((await tsctl(peer, "task", "stats")).stderr, "tsctl: no task is running\n");
 });

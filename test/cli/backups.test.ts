@@ -205,7 +205,8 @@ test("bad input is refused by name, and an older leader is explained", async (t)
     "backup --target s3 ls": /^2 --target: put this flag after the subcommand "ls"/,
     "backup ls": /^1 .* earlier release of tswarm; upgrade all managers first/,
     "backup verify data": /^1 verifying backups .* upgrade all managers first/,
-    "volume create -l tswarm.backup.schedule=@daily data": /^2 --label: tswarm.backup.schedule has no effect here/,
+    "volume create -l tswarm.backup.schedule=@daily data":
+      /^2 --label: tswarm.backup.schedule has no effect when it is set with/,
     "backup-target ls": /^1 .* earlier release of tswarm; upgrade all managers first/,
     "volume backup data": /^1 backing up volume data .* upgrade all managers first/,
     "volume backups data": /^1 listing backups .* upgrade all managers first/,

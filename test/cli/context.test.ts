@@ -98,7 +98,11 @@ test("a command that changes something names the context when there are several"
 
 for (const [title, args, expected] of [
   ["a manager without a port", ["-s", "a:2377,b", "node", "ls"], /"b" is neither a socket path .* nor HOST:PORT/],
-  ["two kinds of addresses", ["-s", "a:2377,ssh://b", "node", "ls"], /use ssh:\/\/ for all managers or for none/],
+  [
+    "two kinds of addresses",
+    ["-s", "a:2377,ssh://b", "node", "ls"],
+    /mixes ssh:\/\/ addresses with other addresses\W+[Uu]se ssh:\/\/ for all managers or for none/,
+  ],
   ["no address", ["context", "create", "x"], /^tsctl: --socket is required/],
   [
     "no certificate",

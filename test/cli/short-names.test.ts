@@ -195,13 +195,14 @@ test("a command without a stack means the project, and a removal names the full 
   t.regex((await tsctl("stack services")).stdout, /shop_web/);
   t.regex(
     oneLine((await tsctl("stack rollback")).stderr),
-    /the stack shop was not made by "tsctl up"; if you mean that stack, give its name/,
+    /the stack shop was not made by "tsctl up", so it may be unrelated .*; to act on that stack anyway, add its name/,
   );
   const outside = await execute(["stack", "rollback"], { SWARM_SOCKET: cluster.socket });
   t.is(outside.status, 2);
   t.regex(outside.stderr, /missing required argument 'stack'/);
 
-  const advice = "  Commands that remove or restore data take only full names.\n  In this project, the full name of";
+  const advice =
+    "  This command needs full names, like all commands that remove or restore data.\n  In this project, the full name of";
   const stderr = `tsctl: no such service: web\n${advice} web is shop_web.\n`;
   t.like(await tsctl("service rm web"), { status: 1, stderr });
   t.truthy(cluster.service(web.id));

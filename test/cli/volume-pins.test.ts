@@ -121,7 +121,7 @@ test("create says when its copy is not the pinned one, or exists with other opti
   t.is(status, 0);
   t.regex(
     oneLine(stderr),
-    /^.*already exists on node host2; its options were not changed: o\n.*is pinned to node host1/,
+    /^.*already exists on node host2; the options of an existing volume cannot be changed, so these options were ignored: o\n.*is pinned to node host1/,
   );
 });
 
@@ -231,7 +231,7 @@ test("all services of a stack are checked before its first change", async (t) =>
   t.deepEqual(JSON.parse((await run(t, `stack diff -c ${file} s --format json`)).stdout).warnings, [
     "service s_a: it waits",
     "service s_b: it waits",
-    'no node has the external volume typo, so it is created empty; to see which volumes exist, run "tsctl volume ls"',
+    'no node has the external volume typo, so an empty volume with that name will be created; to see which volumes exist, run "tsctl volume ls"',
   ]);
   peer.overrides.set("checkService", ({ spec }: { spec: ServiceSpec }) => {
     if (spec.annotations?.name === "s_b") throw new Refusal(status.FAILED_PRECONDITION, "other options");

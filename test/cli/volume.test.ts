@@ -110,7 +110,7 @@ test("a volume name on several nodes requires --node, and a volume in use is not
   await refused(t, 1, /^tsctl: remove data: volume is in use - \[web\.2\]$/m, "rm", "data");
 
   peer.volumes.set(HOST1.id, [NodeVolume.fromPartial({ name: "data" })]);
-  await refused(t, 1, /volume data exists on 2 nodes: choose one with --node: host1, host2/, "rm", "data");
+  await refused(t, 1, /volume data exists on 2 nodes: host1, host2\W+[Cc]hoose one of them with --node/, "rm", "data");
   t.is(await output(t, "volume", "rm", "--node", "host1", "data"), "data\n");
   t.deepEqual(peer.volumes.get(HOST1.id), []);
   await refused(t, 1, /no such volume: other/, "rm", "other");

@@ -138,7 +138,7 @@ test("up refuses the default of a variable that was set, and no other", async (t
   write(withDefaults(2));
   await up("", 0, { PW });
   const refusal =
-    'tsctl: nothing was changed: the variable PW is no longer set, which would change env PASSWORD of service shop_db; set the variable in .env or in the environment, or add --accept-defaults; to store PW in the cluster, run "tsctl env set -p shop PW"\n';
+    'tsctl: nothing was changed: the variable PW is no longer set, which would change env PASSWORD of service shop_db; set the variable again in .env or in the shell; to deploy without the variable instead, add --accept-defaults; to store PW in the cluster, run "tsctl env set -p shop PW"\n';
   t.is(oneLine(await up("", 1)), refusal);
   t.is(oneLine(await up("", 1, { PW: "" })), refusal);
   await up("--accept-defaults");
@@ -152,6 +152,9 @@ test("stack deploy warns of a default and of an override file, and --strict pass
   writeFileSync(join(folder, "compose.override.yaml"), "");
   const output = await deploy("--strict");
   t.regex(oneLine(output), /compose.override.yaml is not read; .*"tsctl up"/);
-  t.regex(output, /variable PW is not set, and its default changes env PASSWORD of service shop_db\n/);
+  t.regex(
+    output,
+    /variable PW is not set, so its default value is used, which changes the following: env PASSWORD of service shop_db\n/,
+  );
   t.notRegex(output, /LEVEL|hunter2/);
 });

@@ -87,10 +87,10 @@ test("the daily flags are among the accepted ones", async (t) => {
 
 test("a flag that tsctl has with another meaning is answered too", async (t) => {
   for (const [line, answer] of [
-    ["up --timeout 30", /^tsctl: --timeout: set stop_grace_period in the file/],
-    ["down --timeout=30", /set stop_grace_period in the file/],
+    ["up --timeout 30", /^tsctl: --timeout: .* cannot be set with a flag\n +Set stop_grace_period in the Compose file/],
+    ["down --timeout=30", /Set stop_grace_period in the Compose file/],
     ["run -p 8080:80 web", /publishes no port/],
-    ["config -q ls", /--quiet: put this flag after the word ls/],
+    ["config -q ls", /--quiet: this flag must come after the subcommand, as in "tsctl config ls --quiet"/],
     ["up --no-recreate --force-recreate", /cannot be combined/],
   ] as const) {
     const { status, stderr } = await execute(line.split(" "));

@@ -33,7 +33,10 @@ test("up asks once about untracked content, and changes nothing without an answe
     /^1 .*such as rows To .* --follow \.\/data\. To .* --copy-once \.\/data\. To .* --start-empty \.\/data/,
   );
   t.regex(await up(""), /^1 .*\[f\/c\/s\] tsctl: .* Nothing was changed/);
-  t.regex(await up("", "--follow", "data", "--copy-once", "./data/"), /^2 .*also given to --follow/);
+  t.regex(
+    await up("", "--follow", "data", "--copy-once", "./data/"),
+    /^2 .*--follow and --copy-once cannot both be used for /,
+  );
   t.regex(await up("f", "--dry-run"), /^0 .*volume shop_dir--data, 1 file updated at each deployment/);
   t.deepEqual(
     manager.store.view((read) => [...read.all("config"), ...read.all("secret"), ...read.all("service")]),

@@ -45,8 +45,8 @@ test("a forgotten file is refused, also by run and after down, until it is given
   await tsctl(`up ${BOTH}`);
   const refusal = await tsctl("up", 1);
   t.log(refusal);
-  t.regex(refusal, /^tsctl: the last "tsctl up" read \S+prod.yaml, and this command does not\n/);
-  t.regex(refusal, /shop_db would change: env PW\.\n.* up -f \S+compose.yaml -f \S+prod.yaml --no-wait\n$/s);
+  t.regex(refusal, /^tsctl: the last "tsctl up" read \S+prod.yaml, but this command leaves that file out\n/);
+  t.regex(refusal, /service shop_db would change: env PW\.\n.* up -f \S+compose.yaml -f \S+prod.yaml --no-wait\n$/s);
   t.notRegex(refusal, /hunter2|override/);
   await tsctl("up --dry-run", 1);
   t.regex(await tsctl("run db ls -f", 1), / run -f \S+ -f \S+prod.yaml db ls -f\n$/);
@@ -79,7 +79,7 @@ for (const [title, prod, flags, wanted] of [
     "a variable that is missing too",
     "services: { db: { user: '${WHO:?}' } }",
     "",
-    /cannot show what this command would change/,
+    /cannot show which settings would change/,
   ],
   ["nothing", "services: {}", "", undefined],
 ] as const) {
@@ -114,12 +114,12 @@ configs: { site: { file: site } }`;
   write("users", "b");
   t.regex(
     await tsctl("restart -d web"),
-    /web still has the deployed \.\/users, .*\n {2}To apply your files: {2}tsctl up -f \S+ -f \S+prod.yaml --project-directory \S+\n$/,
+    /web does not have your local changes to \.\/users, .*\n {2}To apply your files: {2}tsctl up -f \S+ -f \S+prod.yaml --project-directory \S+\n$/,
   );
   t.notRegex(await tsctl("restart -d db"), /warning/);
   write("users", "a");
   for (const name of ["conf/new", "key", "site"]) write(name, "b");
-  t.regex(await tsctl("start -d"), /deployed \.\/conf, \.\/key(,| and) \.\/site/);
+  t.regex(await tsctl("start -d"), /local changes to \.\/conf, \.\/key(,| and) \.\/site/);
   await tsctl(`up ${BOTH}`);
   t.notRegex(await tsctl("start -d"), /warning/);
 });
@@ -129,7 +129,10 @@ test("files in another order are refused if that changes a service", async (t) =
   await tsctl(`up ${BOTH} -f ./more.yaml`);
   await tsctl("up -f ./more.yaml -f ./compose.yaml -f ./prod.yaml");
   const swapped = "-f ./more.yaml -f ./prod.yaml -f ./compose.yaml";
-  t.regex(await tsctl(`up ${swapped}`, 1), /in another order\n.*env PW.*compose.yaml -f \S+prod.yaml --no-wait\n$/s);
+  t.regex(
+    await tsctl(`up ${swapped}`, 1),
+    /in a different order than this command does\n.*env PW.*compose.yaml -f \S+prod.yaml --no-wait\n$/s,
+  );
   await tsctl(`up --accept-defaults ${swapped}`);
   t.regex(await tsctl(`up ${swapped}`), /nothing to change/);
 });
@@ -138,7 +141,7 @@ test("up --scale refuses replicas that would share the first one's anonymous vol
   const fileWith = (keys: string) => `name: shop\nservices: { db: { ${IMAGE}, volumes: [/data], ${keys} } }`;
   const { tsctl, write } = await start(t, { "compose.yaml": fileWith("") });
   await tsctl("up --scale db=1");
-  t.regex(oneLine(await tsctl("up --scale db=2", 2)), /share the volume at \/data.*"scale: 2"/);
+  t.regex(oneLine(await tsctl("up --scale db=2", 2)), /share the volume of the first replica at \/data.*"scale: 2"/);
   write("compose.yaml", fileWith("scale: 2"));
   await tsctl("up --scale db=3");
 });

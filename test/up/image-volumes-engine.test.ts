@@ -107,7 +107,10 @@ test.serial("after a power cut, why brings the files back, and up keeps them", a
 test("in a new project, a VOLUME keeps its files until up -V", async (t) => {
   const { tsctl, write, up, rows, problem } = await project(t, "new", { volumes: { high: null } });
   write("new:1", { volumes: ["high:/var/db"] });
-  t.regex(await up("--dry-run"), /cannot tell whether .*new:1 has a VOLUME until a node has pulled it/);
+  t.regex(
+    await up("--dry-run"),
+    /cannot tell whether .*new:1 declares a VOLUME, because no node has pulled the image yet/,
+  );
   const first = await up();
   t.regex(first, /db: the image's VOLUME \/var\/db\/data becomes the volume new_db.1--var--db--data\n.* on one node/);
   t.notRegex(first, /\/tmp becomes/);

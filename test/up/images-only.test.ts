@@ -103,7 +103,7 @@ test("a build or an image does not fall back to the default of a variable that w
   const args = `{ API: "\${API:-local}", NEVER: "\${NEVER:-1}" }`;
   write({ ".env": "PASSWORD=secret\nTAG=2", "compose.yaml": file(`build: { context: ., args: ${args} }`) });
   const refusal =
-    "tsctl: nothing was changed: the variable API is no longer set, which would change the build of service shop_web; set the variable in .env or in the environment, or add --accept-defaults";
+    "tsctl: nothing was changed: the variable API is no longer set, which would change the build of service shop_web; set the variable again in .env or in the shell; to deploy without the variable instead, add --accept-defaults";
   t.is(oneLine(await admin(up, 1)), `${refusal}; to store API in the cluster, run "tsctl env set -p shop API"\n`);
   t.is(oneLine(await pipeline("--images-only", 1)), `${refusal}\n`);
   await pipeline("--images-only --dry-run", 0, { API: "prod" });
@@ -124,7 +124,7 @@ test("a certificate's content in place of its path is not printed", async (t) =>
   for (const TSWARM_CERTIFICATE of [pem, btoa(pem)]) {
     t.is(
       oneLine(await expectStatus(t, "127.0.0.1:1", ["service", "ls"], 2, { TSWARM_CERTIFICATE })),
-      "tsctl: TSWARM_CERTIFICATE: this is the content of a PEM file; write it to a file, and give the path\n",
+      "tsctl: TSWARM_CERTIFICATE: the value must be the path of a PEM file, not its content; write the content to a file, and give the path of that file\n",
     );
   }
   const elsewhere = await expectStatus(t, "127.0.0.1:1", ["secret", "create", "ci", pem], 2);
@@ -135,7 +135,10 @@ test("a stopped service gets its image, and stays stopped", async (t) => {
   const { write, admin, pipeline, images } = await start(t);
   await admin("service scale --detach shop_web=0");
   write({ ".env": "TAG=3", "compose.yaml": composeFile("$TAG") });
-  t.regex(await pipeline("--images-only"), /warning: --images-only does not start web\n/);
+  t.regex(
+    await pipeline("--images-only"),
+    /warning: --images-only does not start services that are stopped or scaled to 0: web\n/,
+  );
   t.deepEqual(images(), ["db:3", "web:3"]);
   t.regex(await admin("service ls"), /shop_web .*\/0 /);
   t.is(oneLine(await admin("why web", 1)), "tsctl: no such service, task or node: web; try shop_web\n");
@@ -147,7 +150,7 @@ test("what else the files change is named, is in the history, and fails --strict
   t.notRegex(await pipeline("--images-only --strict"), /warning/);
   write({ "compose.yaml": composeFile("3").replace("environment: [", 'environment: ["CURRENCY=$CURRENCY", ') });
   const warning =
-    'tsctl: warning: --images-only does not apply env CURRENCY of shop_web\n  To apply your files, run "tsctl up" with full access.\n';
+    'tsctl: warning: --images-only deploys only images, so it skips this change in your files: env CURRENCY of shop_web\n  To apply all changes, run "tsctl up" as a client with full access.\n';
   t.is(
     await pipeline("--images-only --strict", 1),
     `${warning}tsctl: --strict fails on the warning above\n  Nothing was changed.\n`,
@@ -218,7 +221,7 @@ test("a checkout without the private files finds each edit, and nothing else", a
     const output = await pipeline("--images-only --dry-run");
     return [
       ...output.matchAll(
-        /warning: (?:--images-only does not apply |(?=cannot check whether your files))(cannot.*\n.*|.*)/g,
+        /warning: (?:--images-only deploys only images, so it skips this change in your files: |(?=cannot check whether your files))(cannot.*\n.*|.*)/g,
       ),
     ].map(([, text]) => text);
   };
@@ -226,6 +229,6 @@ test("a checkout without the private files finds each edit, and nothing else", a
   for (const [before, after, text] of EDITS) t.deepEqual(await named(RICH.replace(before, after)), [text]);
   t.regex(
     (await named(RICH.replace("command: migrate", "init: perhaps")))[0]!,
-    /^cannot check whether your files also change settings.*init/s,
+    /^cannot check whether your files change more than images.*init/s,
   );
 });

@@ -36,9 +36,12 @@ test("a stale checkout is refused, also after down, until a flag confirms it", a
   t.log(refusal);
   t.regex(
     refusal,
-    /outdated values of PASSWORD, key\n +Nothing was changed\.\n +The variable PASSWORD in \S*\.env was replaced by .* UTC\.\n/,
+    /outdated values of PASSWORD, key\n +Nothing was changed\.\n +The variable PASSWORD in \S*\.env has an old value, which was replaced in the cluster by .* UTC\.\n/,
   );
-  t.regex(refusal, /The secret key in \S*key.txt was replaced.*add --allow-replaced-values\.\n$/s);
+  t.regex(
+    refusal,
+    /The secret key in \S*key.txt has an old value, which was replaced.*add --allow-replaced-values\.\n$/s,
+  );
   t.notRegex(rotation + refusal, /leaked|rotated|[0-9a-f]{16}/);
   t.regex(oneLine(await alice.up("--dry-run", 1)), REFUSED);
   await alice.up("db");

@@ -100,7 +100,10 @@ test("a dependency that fails keeps the command from running, and the next run t
   outcomes.shop_seed = TaskState.FAILED;
   const { status, stderr } = await inProject("run web setup");
   t.deepEqual([status, ran], [1, []]);
-  t.regex(oneLine(stderr), /shop_seed.*; the command was not run; to run it without shop_seed, add --no-deps\n$/);
+  t.regex(
+    oneLine(stderr),
+    /shop_seed.*; your command was not run; to run the command without waiting for shop_seed, add --no-deps\n$/,
+  );
   outcomes.shop_seed = TaskState.COMPLETE;
   await inProject("run web setup");
   t.is(ran.length, 1);
@@ -134,9 +137,9 @@ test("a task whose caller has gone is kept until its node reports its end, and d
 test("a flag or a name that cannot work gets one line, and nothing is changed", async (t) => {
   const { tsctl, inProject, names } = await start(t, `db: { ${A} }, web: { ${A}, depends_on: [db] }`);
   for (const [words, wanted] of [
-    ["run -d web", /^tsctl: -d: a one-off task ends when tsctl exits/],
-    ["run -v a:/a web", /^tsctl: -v: add the mount/],
-    ["run -p 8080:80 web", /^tsctl: -p: a one-off task publishes no port/],
+    ["run -d web", /^tsctl: -d: "tsctl run" cannot detach, because its task ends when tsctl exits/],
+    ["run -v a:/a web", /^tsctl: -v: this flag of docker compose is not supported; add the mount/],
+    ["run -p 8080:80 web", /^tsctl: -p: the task of "tsctl run" publishes no port/],
     ["run --service-ports web", /publishes no port/],
     ["run --name one web", /leave this flag out/],
     ["run --entrypoint= web", /no command specified/],
@@ -148,7 +151,7 @@ test("a flag or a name that cannot work gets one line, and nothing is changed", 
   }
   t.regex(
     (await tsctl("run --build web true")).stderr,
-    /^tsctl: --build: this flag works only in the folder of a project/,
+    /^tsctl: --build: this flag works only for a service of a Compose project/,
   );
   t.deepEqual(names(), []);
 });

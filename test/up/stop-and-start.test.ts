@@ -252,7 +252,7 @@ test("names, profiles and restart: true choose the services", async (t) => {
   t.deepEqual(await changed("--profile debug stop"), ["tool"]);
   t.regex(
     oneLine((await compose("start")).stderr),
-    /they are not in the Compose files: tool; to start such a service, name it/,
+    /they are not in the Compose files: tool; to start such a service, run "tsctl start SERVICE"/,
   );
   await compose("stop");
   t.regex(oneLine((await compose("stop wbe", 2)).stderr), /has no service wbe; its services are db.main, web/);

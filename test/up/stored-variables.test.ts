@@ -102,12 +102,12 @@ test("a file that differs from the cluster is refused, and the shell wins", asyn
   await shop.up();
   await shop.change({ ...VALUES, PASSWORD: "value-two" });
   const refusal = await shop.up("", 1);
-  t.regex(refusal, /^tsctl: \S*\.env differs from the stored value of PASSWORD in project shop\n/);
-  t.regex(refusal, /remove that line.*env import -p shop --replace \S*\.env\n.*env set -p shop PASSWORD\n/s);
+  t.regex(refusal, /^tsctl: \S*\.env differs from the value of PASSWORD that the cluster stores for project shop\n/);
+  t.regex(refusal, /remove PASSWORD from .*env import -p shop --replace \S*\.env\n.*env set -p shop PASSWORD\n/s);
   t.notRegex(refusal, /value-/);
   // The worker would still read .env.
-  t.regex(await shop.up("--env-file /dev/null", 1), /\.env differs from the stored value of PASSWORD/);
-  t.regex(await shop.run(`build ${shop.file}`, 1), /\.env differs from the stored value of PASSWORD/);
+  t.regex(await shop.up("--env-file /dev/null", 1), /\.env differs from the value of PASSWORD that the cluster stores/);
+  t.regex(await shop.run(`build ${shop.file}`, 1), /\.env differs from the value of PASSWORD that the cluster stores/);
   t.deepEqual(shop.container("shop_web").env, ["URL=db://value-$one"]);
 
   shop.write({ ".env": "LINK=x-${PASSWORD}" });
@@ -126,7 +126,7 @@ test("a staging copy has its own variables, and does not take those of productio
   await shop.change({ TAG: "2", PASSWORD: "staging", TOKEN: "staging" }, { project: "staging" });
   t.regex(
     await shop.up("-p staging", 1),
-    /values of TAG, PASSWORD, TOKEN in project staging.*another project name.*-p staging/s,
+    /values of TAG, PASSWORD, TOKEN that the cluster stores for project staging.*another project name.*-p staging/s,
   );
   shop.remove(".env");
   await shop.up("-p staging");
@@ -142,7 +142,7 @@ test("a clone without .env does not drop the variables that nobody has stored", 
   await shop.change({ A: "1", C: "3" });
   shop.remove(".env");
   const refusal =
-    /service shop_worker would lose B from its environment; the values are neither set here nor stored with "tsctl env"; to keep the values, run "tsctl env import"/;
+    /service shop_worker would lose these environment variables: B; this checkout has no \.env file, and the cluster does not store their values; to store the values in the cluster, run "tsctl env import"/;
   t.regex(oneLine(await shop.up("", 1)), refusal);
   shop.write({ ".env": "B=2" });
   t.regex(await shop.up(), /nothing to change/);
@@ -166,10 +166,16 @@ test("a pipeline gets the variables of images, and no others", async (t) => {
   t.is(shop.container("shop_web").image, "web:2");
   t.deepEqual((await shop.readings()).slice(1), ["variable TAG of project shop read"]);
   t.deepEqual(await shop.namesWith("isPending"), ["TAG"]);
-  t.regex(await pipeline("", 1), /cannot read the variables of shop\n.*add --images-only/s);
+  t.regex(
+    await pipeline("", 1),
+    /cannot read the variables that the cluster stores for project shop\n.*add --images-only/s,
+  );
 
   shop.write({ "compose.yaml": SHOP.replace("TAG:-", "NEW:-") });
-  t.regex(await pipeline("--images-only", 1), /this certificate cannot read the stored value of NEW\n/);
+  t.regex(
+    await pipeline("--images-only", 1),
+    /your client certificate cannot read the variable NEW, which the cluster stores\n/,
+  );
   t.regex(await pipeline("--images-only", 0, { NEW: "4" }), /shop_web updated/);
   await shop.up("--images-only");
   t.is(shop.container("shop_web").image, "web:3");
@@ -205,7 +211,7 @@ test("a stored variable does not choose the files", async (t) => {
   await shop.change({ PART: "b", OTHER: "1" });
   t.regex(
     oneLine(await shop.up("", 1)),
-    /include or extends cannot use a variable that is stored in the cluster; set PART in \.env or in the shell/,
+    /include or extends uses the variable PART, which is stored in the cluster; such a path cannot use stored variables; set PART in \.env or in the shell/,
   );
   await shop.up("", 0, { PART: "b" });
   t.regex(shop.container("shop_web").image, /^b/);

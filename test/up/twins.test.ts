@@ -17,7 +17,8 @@ const withCluster = sharedCluster("tw", { hosts: HOSTS, clients: ["client"], eng
 
 /** Compose, and `tsctl start`, end before the programs listen. */
 const SETTLING = { limitMs: 90_000, intervalMs: 250 };
-const EDITED_FILE_NOTE = /web still has the deployed \.\/users, without the changes in your local copy/;
+const EDITED_FILE_NOTE =
+  /web does not have your local changes to \.\/users, because this command does not deploy files/;
 
 interface Play {
   readonly t: ExecutionContext;

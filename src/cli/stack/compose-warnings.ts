@@ -35,6 +35,6 @@ export async function composeWarnings(
     ...(override
       ? [`${override} is not read; add the file with -c, or use "tsctl up", which reads it as Compose does`]
       : []),
-    ...changeTexts(changes, "is not set, and its default changes"),
+    ...changeTexts(changes, "is not set, so its default value is used, which changes the following:"),
   ];
 }

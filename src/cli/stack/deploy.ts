@@ -227,7 +227,7 @@ function refusePrivileges(rights: readonly NewRight[]): void {
   const texts = rightsTexts(rights.filter(({ isPrivilege }) => isPrivilege));
   if (texts.length === 0) return;
   throw new CommandError(
-    `nothing was changed: ${texts.join("; ")}; to grant these privileges, add --allow-privileges; otherwise remove these keys from the Compose file; tsctl asks first because "docker stack deploy" and earlier versions of tsctl ignore these keys`,
+    `nothing was changed: ${texts.join("; ")}; to grant these privileges, add --allow-privileges; to deploy without them, remove these keys from the Compose file; the flag is required because "docker stack deploy" and earlier versions of tsctl ignore these keys, so the keys may be in the file by oversight`,
   );
 }
 

@@ -50,10 +50,10 @@ export async function holdWarnings(connection: Connection, plan: StackPlan): Pro
   if (services.length === 0) return [];
   const names = nameList(services.map(({ name }) => name));
   const effect = oldFilesRefusal(services, plan)
-    ? "would be refused, because these files are older than the running services"
+    ? "would be refused, because your Compose files are older than the running services"
     : "replaces the running tasks, whose settings may be newer than those that this plan shows";
   return [
-    `the cluster was recovered from saved state, and has kept ${names} on hold (unchanged) since then; a deployment ${effect}`,
+    `the cluster was recovered from saved state, and has left the running tasks of ${names} unchanged since then; a deployment ${effect}`,
   ];
 }
 
@@ -77,11 +77,11 @@ function oldFilesRefusal(held: readonly HeldService[], plan: StackPlan): ClientE
   if (older.length === 0) return undefined;
   const names = older.map(({ name }) => name);
   return new DetailedError(
-    `nothing was changed: these files are older than the running version of ${nameList(names)}`,
+    `nothing was changed: your Compose files are older than the running version of ${nameList(names)}`,
     [
-      `The cluster was recovered from an older state, which your files match. The running tasks of ${plan.stack} have newer settings.`,
-      "Deploy your newest files. The older files may undo later changes, such as a stricter allow list or a new password.",
+      `The cluster was recovered from saved state, and your files match that old state. The running tasks of ${plan.stack} were deployed later, and have newer settings.`,
+      "Deploy your newest Compose files instead. The old settings may undo later changes, such as a new password.",
     ],
-    [["To go back anyway", tsctl("recovery release", ...names)]],
+    [["To return to the old settings anyway", tsctl("recovery release", ...names)]],
   );
 }

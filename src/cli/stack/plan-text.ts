@@ -27,8 +27,8 @@ export function driftLines({ drift, stack }: StackPlan): readonly string[] {
   return drift.map(({ network, option, inCluster, inFile, needsUpgrade }) => {
     const remedy = needsUpgrade
       ? "deploy again once all managers are upgraded"
-      : `an existing network cannot be changed; to get a new network, also set another "name:" for it, as in docs/larger-networks.md; or remove the stack with "tsctl stack rm ${stack}", and deploy again`;
-    return `network ${network} is not changed: ${option} is ${inCluster}, and the file says ${inFile}; ${remedy}`;
+      : `an existing network cannot be changed; to get a new network with this setting, give the network a different "name:" in the Compose file (see docs/larger-networks.md); to keep the name instead, remove the stack with "tsctl stack rm ${stack}", and deploy again`;
+    return `network ${network} is not changed: its setting "${option}" is ${inCluster} in the cluster, but ${inFile} in the Compose file; ${remedy}`;
   });
 }
 

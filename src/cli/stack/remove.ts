@@ -43,7 +43,7 @@ const removeStacks: Action = async (invocation) => {
       for (const line of staying) display.tell(line);
       for (const line of await leftFiles()) display.warn(line);
       const explanation = detach
-        ? `is in use until the tasks have stopped; to remove it afterwards, run "tsctl stack rm ${stack}"`
+        ? `was not removed, because tasks that are still stopping use it; to remove it once they have stopped, run "tsctl stack rm ${stack}"`
         : "is still in use and was not removed";
       for (const { kind, name } of left) display.warn(`${kind} ${name} ${explanation}`);
       isLeft ||= left.length > 0 && !detach;

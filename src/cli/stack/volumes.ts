@@ -45,7 +45,7 @@ export async function missingExternalVolumes(connection: Connection, stack: Stac
     .filter((name) => !known.has(name))
     .map(
       (name) =>
-        `${where} the external volume ${name}, so it is created empty; to see which volumes exist, run "tsctl volume ls"`,
+        `${where} the external volume ${name}, so an empty volume with that name will be created; to see which volumes exist, run "tsctl volume ls"`,
     );
 }
 

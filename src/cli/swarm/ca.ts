@@ -101,7 +101,7 @@ function lacksSigner({ certificate, key, externalCas }: NewRoot): boolean {
 function checkIsCurrentRoot({ rootCa }: Cluster, certificate: string): void {
   if (rootCa?.caCert.toString().trim() === certificate.trim()) return;
   throw new UsageError(
-    "--ca-cert requires --ca-key or --external-ca; the certificate is not the current root CA, so the cluster has no key to sign with",
+    "--ca-cert requires --ca-key or --external-ca; the given certificate is not the cluster's current root CA, so the cluster does not have its private key, which is needed to sign node certificates",
   );
 }
 

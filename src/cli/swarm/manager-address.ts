@@ -29,5 +29,5 @@ function parseManager(text: string): string {
     if (!(error instanceof UsageError)) throw error;
   }
   // The text may be a token in the wrong place, so it is not repeated.
-  throw new UsageError("the argument is not a manager's HOST:PORT");
+  throw new UsageError("the address to join is not a manager's HOST:PORT, such as 192.0.2.1:2377");
 }

@@ -108,7 +108,7 @@ async function findTarget(
   if (!hasCommand) throw new UsageError(NO_COMMAND);
   flags.refuse(
     FILE_FLAGS,
-    "this flag works only in the folder of a project, with a service's name from the Compose file",
+    "this flag works only for a service of a Compose project; go to the project's folder, and name the service as the Compose file does",
   );
   const service = await findRunnable(await invocation.connect(), await fullName(invocation, typed));
   const isOfProject = hasComposeMeaning(service.spec?.annotations?.labels);

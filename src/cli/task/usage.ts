@@ -33,7 +33,8 @@ const showUsage: Action = async (invocation) => {
   const connection = await invocation.connect();
   const find = () => tasksToShow(connection, invocation.args, services);
   let tasks = await find();
-  if (tasks.length === 0) throw new CommandError("no matching task is running");
+  if (tasks.length === 0)
+    throw new CommandError(services.length > 0 ? `no task of ${services.join(", ")} is running` : "no task is running");
   const show = display(invocation, isOnce);
   let before = await takeSample(connection, tasks);
   for (let round = 1; ; round++) {

@@ -9,22 +9,34 @@ function each(flags: string, answer: string): Answers {
 
 export const NO_WATCH =
   'there is no watch mode; after each edit, run "tsctl up" again, which updates only the services that have changed';
-const GRACE = "set stop_grace_period in the file; to limit the wait, give --timeout a unit, such as --timeout 60s";
-const AS_WRITTEN = "config always checks the files and fills in their variables; leave this flag out";
+
+/** Begins an answer that would otherwise be advice without a reason. */
+function unsupported(advice: string): string {
+  return `this flag of docker compose is not supported; ${advice}`;
+}
+
+const GRACE =
+  "the time that containers get to stop cannot be set with a flag; set stop_grace_period in the Compose file instead; to limit how long tsctl itself waits, use --timeout with a unit, such as --timeout 60s";
+const AS_WRITTEN = '"tsctl config" always checks the files and fills in their variables; leave this flag out';
 
 /** The flags that Compose takes before any command, or with each. */
 const OF_ALL: Answers = {
-  ...each("--ansi", "set NO_COLOR=1, or send the output through a pipe"),
-  ...each("--compatibility", "the keys under deploy always apply; leave this flag out"),
+  ...each("--ansi", unsupported("for output without colors, set NO_COLOR=1, or send the output through a pipe")),
+  ...each("--compatibility", "tsctl always applies the deploy section of a service; leave this flag out"),
   ...each("--parallel", "each node limits its parallel work by itself; leave this flag out"),
-  ...each("--progress", "use --quiet, or send the output through a pipe for plain lines"),
+  ...each(
+    "--progress",
+    unsupported(
+      "to hide the progress, use --quiet; to get the progress as plain lines, send the output through a pipe",
+    ),
+  ),
   ...each(
     "--all-resources",
     "only the networks, volumes, secrets and configs that services use are deployed; leave this flag out",
   ),
   ...each(
     "--dry-run",
-    'only "tsctl up --dry-run" has a dry run; without this flag, this command really makes its changes',
+    'this command has no dry run, so it was not run; only "tsctl up" accepts --dry-run; if you leave the flag out, this command runs for real',
   ),
 };
 
@@ -34,15 +46,31 @@ const BY_COMMAND: Readonly<Record<string, Answers>> = {
       "--attach --attach-dependencies --no-attach --abort-on-container-exit --abort-on-container-failure --exit-code-from",
       'up never attaches to containers; to follow the logs, use "tsctl logs -f"; to get an exit status, use "tsctl run SERVICE"',
     ),
-    ...each("--no-log-prefix --timestamps", 'up shows no logs; give this flag to "tsctl logs -f"'),
-    ...each("--no-color", 'set NO_COLOR=1, or give this flag to "tsctl logs -f"'),
-    ...each("--always-recreate-deps", 'name the dependencies too, as in "tsctl up --force-recreate web db"'),
-    ...each("--no-start", 'use "tsctl pull" and "tsctl build" to prepare, or "tsctl up --dry-run" to check'),
-    ...each("--wait-timeout", "use --timeout, such as --timeout 60s"),
+    ...each(
+      "--no-log-prefix --timestamps",
+      '"tsctl up" shows no logs; to follow the logs, use "tsctl logs -f", which accepts this flag',
+    ),
+    ...each(
+      "--no-color",
+      unsupported('for output without colors, set NO_COLOR=1; for logs without colors, use "tsctl logs -f --no-color"'),
+    ),
+    ...each(
+      "--always-recreate-deps",
+      unsupported(
+        'to recreate a service and its dependencies, name them all, as in "tsctl up --force-recreate web db"',
+      ),
+    ),
+    ...each(
+      "--no-start",
+      unsupported(
+        'to get the images ready without starting anything, use "tsctl pull" and "tsctl build"; to see what would be deployed, use "tsctl up --dry-run"',
+      ),
+    ),
+    ...each("--wait-timeout", unsupported("to limit the wait, use --timeout with a unit, such as --timeout 60s")),
     ...each("-t --stop-timeout", GRACE),
     ...each("-w --watch", NO_WATCH),
     ...each("--menu", "up has no menu; leave this flag out"),
-    ...each("--quiet-build", "use --quiet"),
+    ...each("--quiet-build", unsupported("for less output, use --quiet")),
     ...each(
       "-y --yes",
       "each question of up is answered by a flag of its own, such as --take-over; leave this flag out",
@@ -61,60 +89,94 @@ const BY_COMMAND: Readonly<Record<string, Answers>> = {
     ...each("-t --stop-timeout", GRACE),
   },
   run: {
-    ...each("-d --detach", 'a one-off task ends when tsctl exits; for work in the background, use "tsctl up SERVICE"'),
-    ...each("-v --volume", 'add the mount to the service in an override file, or use "tsctl cp"'),
+    ...each(
+      "-d --detach",
+      '"tsctl run" cannot detach, because its task ends when tsctl exits; to run a service in the background, use "tsctl up SERVICE"',
+    ),
+    ...each(
+      "-v --volume",
+      unsupported(
+        'add the mount to the service in an override file; to copy files into or out of a running task instead, use "tsctl cp"',
+      ),
+    ),
     ...each(
       "-P --publish --service-ports",
-      'a one-off task publishes no port; use "tsctl up SERVICE", or "tsctl port-forward"',
+      'the task of "tsctl run" publishes no port; to start the service with its published ports, use "tsctl up SERVICE"; to reach a port of a task from this machine, use "tsctl port-forward"',
     ),
     ...each(
       "--cap-add --cap-drop",
-      "set cap_add or cap_drop for the service in an override file, and pass that file with -f",
+      unsupported("set cap_add or cap_drop for the service in an override file, and pass that file with -f"),
     ),
-    ...each("-l --label", "set labels for the service in an override file, and pass that file with -f"),
-    ...each("--env-from-file", "set env_file for the service in an override file, or use -e NAME=VALUE"),
-    ...each("--use-aliases", 'a one-off task gets no traffic; use "tsctl up SERVICE"'),
-    ...each("--name", "a one-off task is always named SERVICE.run.ID; leave this flag out"),
-    ...each("--remove-orphans", 'use "tsctl up --remove-orphans"'),
-    ...each("--quiet-pull --quiet-build", "use --quiet"),
-    ...each("--pull", 'run "tsctl pull SERVICE" first'),
+    ...each("-l --label", unsupported("set labels for the service in an override file, and pass that file with -f")),
+    ...each("--env-from-file", unsupported("set env_file for the service in an override file, or use -e NAME=VALUE")),
+    ...each(
+      "--use-aliases",
+      'the task of "tsctl run" never gets traffic that is sent to its service; to start tasks that get this traffic, use "tsctl up SERVICE"',
+    ),
+    ...each("--name", 'the task of "tsctl run" is always named SERVICE.run.ID; leave this flag out'),
+    ...each(
+      "--remove-orphans",
+      unsupported('to remove the services that are no longer in the Compose files, use "tsctl up --remove-orphans"'),
+    ),
+    ...each("--quiet-pull --quiet-build", unsupported("for less output, use --quiet")),
+    ...each("--pull", unsupported('to pull the image, use "tsctl pull SERVICE" before "tsctl run"')),
   },
   build: {
-    ...each("--builder", "set BUILDX_BUILDER=NAME for this command"),
+    ...each("--builder", unsupported("to choose a builder, set the environment variable BUILDX_BUILDER=NAME")),
     ...each(
       "-m --memory",
-      "BuildKit has no memory limit for a build; leave this flag out, and limit the builder itself",
+      "BuildKit has no memory limit for a build; leave this flag out; to limit memory, set a limit on the BuildKit builder itself",
     ),
-    ...each("--ssh", 'add "ssh: [default]" to the build section in the file'),
-    ...each("--check --print --provenance --sbom", 'give this flag to "docker compose build"'),
+    ...each("--ssh", unsupported('add "ssh: [default]" to the build section in the Compose file instead')),
+    ...each("--check --print --provenance --sbom", unsupported('use "docker compose build" with this flag instead')),
   },
   config: {
-    ...each("--hash", 'use "tsctl up --dry-run" to see which services have changed'),
+    ...each("--hash", unsupported('to see which services have changed, use "tsctl up --dry-run"')),
     ...each("--no-consistency --no-interpolate --no-normalize", AS_WRITTEN),
     ...each(
       "--no-path-resolution --no-env-resolution",
-      "config never resolves paths or env_file, and prints them as they are written; leave this flag out",
+      '"tsctl config" always prints paths and env_file as they are written; leave this flag out',
     ),
     ...each(
       "--resolve-image-digests --lock-image-digests",
-      '"tsctl up" pins each image to its digest, which "tsctl service inspect SERVICE" then shows',
+      unsupported(
+        'images are resolved to digests when "tsctl up" deploys them; to see the digest of a deployed service, use "tsctl service inspect SERVICE"',
+      ),
     ),
-    ...each("--variables --environment --models", 'give this flag to "docker compose config", which needs no engine'),
+    ...each(
+      "--variables --environment --models",
+      unsupported('use "docker compose config" with this flag instead, which works without a Docker Engine'),
+    ),
   },
-  exec: each("--privileged", 'set privileged: true for the service in an override file, and use "tsctl run"'),
+  exec: each(
+    "--privileged",
+    unsupported(
+      'to run a privileged command, set "privileged: true" for the service in an override file, and use "tsctl run" instead of "tsctl exec"',
+    ),
+  ),
   cp: {
-    ...each("--index --all", "name each replica, as in web.2:/etc/hosts"),
-    ...each("-a --archive", 'to keep owners, use tar: "tsctl exec web tar c -C /data . | tar x"'),
+    ...each(
+      "--index --all",
+      unsupported(
+        "to choose a replica, put its number after the service name, as in web.2:/etc/hosts; run one command for each replica",
+      ),
+    ),
+    ...each(
+      "-a --archive",
+      unsupported('to keep the owners of the files, copy with tar, as in "tsctl exec web tar c -C /data . | tar x"'),
+    ),
     ...each("-L --follow-link", "cp always follows a symbolic link that you give as the source; leave this flag out"),
   },
   kill: each(
     "--remove-orphans",
-    'to signal a service that is no longer in the files, name it; to remove it, use "tsctl up --remove-orphans"',
+    unsupported(
+      'to signal a service that is no longer in the Compose files, give its name to "tsctl kill"; to remove such services, use "tsctl up --remove-orphans"',
+    ),
   ),
-  events: each("--json", "use --format json"),
+  events: each("--json", unsupported("use --format json instead")),
   version: {
-    ...each("-f", "use --format json"),
-    ...each("--short", 'use "tsctl version --format json"'),
+    ...each("-f", unsupported("use --format json instead")),
+    ...each("--short", unsupported('to read the version in a script, use "tsctl version --format json"')),
   },
 };
 

@@ -16,7 +16,10 @@ export const CONFIG_COMMAND: CommandDefinition = {
       .hook("preSubcommand", (self, subcommand) => {
         const own = self.options.filter(({ long }) => !GLOBAL_FLAGS.some((one) => one.long === long));
         const given = own.find((one) => self.getOptionValueSource(one.attributeName()) === "cli");
-        if (given) self.error(`${given.long}: put this flag after the word ${subcommand.name()}`);
+        if (given)
+          self.error(
+            `${given.long}: this flag must come after the subcommand, as in "tsctl config ${subcommand.name()} ${given.long}"`,
+          );
       });
   },
   run: async (invocation) => (await import("./config.js")).showConfig(invocation),

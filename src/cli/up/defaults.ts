@@ -56,7 +56,7 @@ export async function withDefaults(
   const older = chosen ? undefined : await olderManager(connection);
   if (older) {
     printWarnings(terminal, [
-      `the manager ${older} runs an older tswarm, so this project gets the older defaults of ${FIRST_DEFAULTS}; with these defaults, a failed release is not rolled back; to get the new defaults, upgrade all managers and then add "${DEFAULTS_KEY}: ${NEW_DEFAULTS}" to the Compose file`,
+      `the manager ${older} runs an older tswarm, so this project gets the default settings of tswarm ${FIRST_DEFAULTS}; with these settings, a failed deployment is not rolled back; to get the default settings of tswarm ${NEW_DEFAULTS}, upgrade all managers and then add "${DEFAULTS_KEY}: ${NEW_DEFAULTS}" to the Compose file`,
     ]);
   }
   const defaults = chosen ?? (older ? FIRST_DEFAULTS : NEW_DEFAULTS);

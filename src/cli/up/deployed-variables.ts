@@ -41,7 +41,7 @@ export async function lostWithDotenv(
     const had = environmentNames(deployed.find((one) => nameOf(one) === nameOf(service))?.spec);
     const lost = had.filter((name) => !wanted.includes(name) && isLost(name));
     if (lost.length === 0) return [];
-    return `service ${nameOf(service)} would lose ${shortList(lost)} from its environment; the values are neither set here nor stored with "tsctl env"; to keep the values, run "tsctl env import" in a checkout that has .env; to deploy without them, add --accept-defaults`;
+    return `service ${nameOf(service)} would lose these environment variables: ${shortList(lost)}; this checkout has no .env file, and the cluster does not store their values; to store the values in the cluster, run "tsctl env import" in a checkout that has .env; to deploy without these variables, add --accept-defaults`;
   });
 }
 

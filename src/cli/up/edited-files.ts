@@ -55,7 +55,8 @@ export async function tellOfEditedFiles(invocation: Invocation, stack: string, r
     printWarnings(
       terminal,
       [...edited].map(
-        ([name, paths]) => `${name} still has the deployed ${shortList(paths)}, without the changes in your local copy`,
+        ([name, paths]) =>
+          `${name} does not have your local changes to ${shortList(paths)}, because this command does not deploy files`,
       ),
     );
     const command = upCommand(new FlagReader(invocation.flags), lacking.length > 0 ? files : undefined);

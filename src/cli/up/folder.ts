@@ -144,7 +144,7 @@ function readDecisions(
       const path = checkout.real(pathOfName(name, checkout));
       const other = said.get(path) ?? flag;
       if (other !== flag)
-        throw new UsageError(`--${flag}: ${name} is also given to --${other}; choose one of the two flags`);
+        throw new UsageError(`--${other} and --${flag} cannot both be used for ${name}; choose one of the two flags`);
       said.set(path, flag);
     }
   }
@@ -161,7 +161,9 @@ async function ask(answers: Answers, { name, reason, choices }: PathQuestion): P
   const answer = await answers.ask(`${visible(`${name} ${reason}`)}\n${offers}What shall become of it? [${letters}] `);
   const choice = answer && choices.find((one) => one.startsWith(answer.toLowerCase()));
   if (!choice)
-    throw new CommandError(`nothing was changed: the question about ${name} needs one of the answers ${letters}`);
+    throw new CommandError(
+      `nothing was changed: the question about ${name} got no valid answer; run the command again, and answer ${choices.map((one) => `${one[0]} (${one})`).join(" or ")}`,
+    );
   return choice;
 }
 

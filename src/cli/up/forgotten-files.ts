@@ -81,15 +81,19 @@ function refusal(lacking: readonly string[], effects: readonly FileEffect[] | un
   const more = (effects?.length ?? 0) - lines.length;
   const [fact, intent, label] =
     lacking.length > 0
-      ? [`${names}, and this command does not`, `go on without ${them}`, "With all files"]
-      : ["these files in another order", "change the order", "In the former order"];
+      ? [`${names}, but this command leaves ${them} out`, `go on without ${them}`, "To use all files"]
+      : [
+          "the Compose files in a different order than this command does",
+          "change the order",
+          "To use the former order",
+        ];
   return new DetailedError(
     `nothing was changed: the last "tsctl up" read ${fact}`,
     [
       ...(effects
         ? lines
         : [
-            `tsctl cannot show what this command would change, because the project now fails to load ${lacking.length > 0 ? `with ${them} included` : "in the former order"}.`,
+            `tsctl cannot show which settings would change, because it gets an error when it reads the project ${lacking.length > 0 ? `together with ${them}` : "in the former order"}.`,
           ]),
       ...(more > 0 ? [`Other services that would change: ${more}.`] : []),
       `If you mean to ${intent}, add --accept-defaults.`,
@@ -99,6 +103,6 @@ function refusal(lacking: readonly string[], effects: readonly FileEffect[] | un
 }
 
 function effectText({ service, kind, fields }: FileEffect): string {
-  if (kind === "changed") return `Service ${service} would change: ${shortList(fields)}.`;
+  if (kind === "changed") return `These settings of service ${service} would change: ${shortList(fields)}.`;
   return `Service ${service} would ${kind === "added" ? "be deployed" : "not run"}.`;
 }

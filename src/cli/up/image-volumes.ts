@@ -26,7 +26,7 @@ export async function refuseReplacement(
   if (lost.length === 0) return;
   throw new Refusal([
     ...lost,
-    'first save the files that you need with "tsctl cp"; to keep such files in future, mount a volume at each path; then add --drop-image-volumes',
+    'a new task does not get the anonymous volumes of the old task; if you need the files, first copy them out with "tsctl cp"; to go on and start without the files, add --drop-image-volumes; to keep such files in future, mount a named volume at each of these paths',
   ]);
 }
 

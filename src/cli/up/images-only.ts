@@ -48,13 +48,16 @@ export async function upImagesOnly(run: DeploymentCommand, project: ComposeProje
   const services = await listServices(connection, { labels: { [STACK_LABEL]: project.name } });
   if (services.length === 0) {
     throw new Refusal([
-      `the stack ${project.name} is not deployed, or your client certificate has no access to the stack; if the stack has another name, add --project-name; otherwise run "tsctl up" once with full access`,
+      `the stack ${project.name} is not deployed, or your client certificate has no access to the stack; --images-only can only update a stack that is already deployed; if the stack is deployed under another name, add --project-name NAME; to deploy the stack for the first time, run "tsctl up" without --images-only, as a client with full access`,
     ]);
   }
   checkMeaning(project, services);
   const named = selectServices(images.withMeaning!(withNewImages(images, services)), given.args, flags);
   const idle = named.services.flatMap(({ name, spec }) => (isScaledToZero(spec) || isStoppedByUser(spec) ? name : []));
-  if (idle.length > 0) printWarnings(given.terminal, [`--images-only does not start ${shortList(idle)}`]);
+  if (idle.length > 0)
+    printWarnings(given.terminal, [
+      `--images-only does not start services that are stopped or scaled to 0: ${shortList(idle)}`,
+    ]);
   const isNew = services.some(({ spec }) => hasNewDefaults(spec));
   const sources = await withPullOrBuild(invocation, connection, named, services, isNew);
   const { stack, remember } = await withPulls(invocation, connection, sources.stack, services, undefined);

@@ -45,7 +45,7 @@ export async function nameInProject(
 export async function checkOwnStack(connection: Connection, stack: string): Promise<void> {
   if (meaningConflict(stack, true, await listServices(connection, { labels: { [STACK_LABEL]: stack } })))
     throw new UsageError(
-      `the stack ${stack} was not made by "tsctl up"; if you mean that stack, give its name as an argument`,
+      `the stack ${stack} was not made by "tsctl up", so it may be unrelated to the Compose project in this folder; to act on that stack anyway, add its name, ${stack}, to the command`,
     );
 }
 

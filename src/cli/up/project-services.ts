@@ -129,7 +129,9 @@ export async function openOwnProject(invocation: Invocation, advice: string): Pr
   const deployed = services.flatMap(({ live }) => live ?? []);
   // A project is named after its folder, so an unrelated stack may have the same name.
   if (meaningConflict(stack, true, deployed))
-    throw new CommandError(`the stack ${stack} was not made by "tsctl up"; for such a stack, ${advice}`);
+    throw new CommandError(
+      `the stack ${stack} was not made by "tsctl up", so this command does not work on it; for the services of that stack, ${advice} instead`,
+    );
   if (!hasFiles && services.length > 1)
     printWarnings(invocation.terminal, [
       "the project's Compose files are not here, so the services are not handled in the order of depends_on; if the order matters, run the command in the project's folder",

@@ -182,14 +182,14 @@ function refusal(all: readonly (ValueSource & ReplacedValue)[], directory: strin
   const names = firstFew([...new Set(found.map(({ name }) => name))], MAX_NAMED);
   const details = found.map(({ kind, name, path, author, time }) => {
     const when = new Date(timestampMs(time)).toISOString().slice(0, 16).replace("T", " ");
-    return `The ${kind} ${name} in ${relative(directory, path)} was replaced${author && ` by ${author}`} at ${when} UTC.`;
+    return `The ${kind} ${name} in ${relative(directory, path)} has an old value, which was replaced in the cluster${author && ` by ${author}`} at ${when} UTC.`;
   });
   const what = found.length > 1 ? "values" : "value";
   return new DetailedError(
     `nothing was changed: this checkout has ${found.length > 1 ? "" : "an "}outdated ${what} of ${names}`,
     [
       ...details,
-      `Put the current ${what} into this checkout.`,
+      `Put the new ${what} into this checkout, and run the command again.`,
       `If you mean to bring back the old ${what}, add ${FLAG}.`,
     ],
   );

@@ -122,9 +122,11 @@ function addedText(name: string, added: readonly Mount[]): string {
 
 function unknownTexts({ wanted }: ServicePlan, why: Unknown, isDryRun: boolean): readonly string[] {
   const image = shortReference(containerOf(wanted.spec.task)!.image);
-  const fact = `service ${wanted.name}: cannot tell whether ${image} has a VOLUME`;
+  const fact = `service ${wanted.name}: cannot tell whether the image ${image} declares a VOLUME`;
   if (why === "no-engine") return [];
-  if (why === "unpulled" && isDryRun) return [`${fact} until a node has pulled it`];
-  const reason = why === "older" ? "its nodes run an older tswarm" : "no node has the image";
-  return [`${fact}, because ${reason}; if the service stores data, mount a volume at each path with data`];
+  if (why === "unpulled" && isDryRun) return [`${fact}, because no node has pulled the image yet`];
+  const reason = why === "older" ? "the service's nodes run an older tswarm" : "no node has the image";
+  return [
+    `${fact}, because ${reason}; files in such a VOLUME would be lost when a task is replaced; if the service stores data, mount a named volume at each path that holds data`,
+  ];
 }

@@ -59,7 +59,9 @@ export async function startDependencies(
   } catch (error) {
     if (!(error instanceof RolloutError)) throw error;
     const reason = await explainFailure(invocation, connection, failureOf(error));
-    throw new CommandError(`${reason}; the command was not run; to run it without ${error.service}, add --no-deps`);
+    throw new CommandError(
+      `${reason}; your command was not run; to run the command without waiting for ${error.service}, add --no-deps`,
+    );
   }
   return outcome;
 }

@@ -24,8 +24,8 @@ export function withScales(stack: Stack, flags: FlagReader): Stack {
     // The name of such a volume has the slot only if the file asks for several replicas.
     const ofFirst = mountsOf(service.spec).find(({ source }) => source.startsWith(`${nameOf(service)}.1--`));
     if (ofFirst && replicas > 1) {
-      const remedy = `to give each replica its own volume, put "scale: ${replicas}" into the file`;
-      throw error(`the replicas would share the volume at ${ofFirst.target}; ${remedy}`);
+      const remedy = `to give each replica its own volume, set "scale: ${replicas}" for ${name} in the Compose file instead of using --scale`;
+      throw error(`all replicas would share the volume of the first replica at ${ofFirst.target}; ${remedy}`);
     }
     if ((wanted.get(sandboxOf(service)) ?? replicas) !== replicas)
       throw error(

@@ -65,7 +65,7 @@ export function withScaledToZero({ args, terminal }: Invocation, stack: Stack, l
     if (one.hasReplicas || one.spec.mode?.$case !== "replicated" || !idle.includes(nameOf(one))) return one;
     if (args.includes(one.name)) return { ...one, hasReplicas: true };
     printWarnings(terminal, [
-      `service ${one.name} was scaled to 0, and is not started; to start it, run "tsctl up ${one.name}"`,
+      `service ${one.name} was scaled to 0 earlier, and stays at 0; to start it, run "tsctl up ${one.name}"`,
     ]);
     return one;
   });

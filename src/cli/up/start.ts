@@ -127,7 +127,7 @@ async function startServices(invocation: Invocation, verb: Verb): Promise<number
   if (named.length === 0 && left.length > 0) {
     const names = shortList(left.map(({ name }) => name));
     printWarnings(invocation.terminal, [
-      `these services were not started, because their profile is not enabled or they are not in the Compose files: ${names}; to start such a service, name it`,
+      `these services were not started, because their profile is not enabled or they are not in the Compose files: ${names}; to start such a service, run "tsctl start SERVICE"`,
     ]);
   }
   if (verb === "restart") {

@@ -42,10 +42,10 @@ export async function checkTasksMayEnd(
       .filter(({ live }) => seconds !== undefined && Math.sign(stopGraceMs(live!.spec?.task) - seconds * 1000) === sign)
       .map(({ name }) => name);
   const [shorter, longer] = [having(-1), having(1)];
-  const remedy = 'set stop_grace_period in the file, and run "tsctl up"';
+  const remedy = 'change stop_grace_period in the Compose file, and then run "tsctl up"';
   if (shorter.length > 0)
     throw new CommandError(
-      `-t: ${shortList(shorter)} would be killed before ${seconds} s have passed; tsctl always waits only for the stop_grace_period of a service, which -t cannot extend; nothing was stopped; leave out -t, or ${remedy}`,
+      `-t: ${shortList(shorter)} would be killed before ${seconds} s have passed; a task is killed when the stop_grace_period of its service ends, and -t cannot extend that period; nothing was stopped; to accept the shorter period, leave out -t; to allow more time, ${remedy}`,
     );
   if (longer.length > 0)
     printWarnings(terminal, [

@@ -53,7 +53,7 @@ const stop: Action = async (invocation) => {
     const left = named.length > 0 ? [] : services.filter((one) => !chosen.includes(one) && isUp(one));
     if (left.length > 0)
       display.warn(
-        `these services were not stopped, because their profile is not enabled or they are not in the Compose files: ${shortList(left.map(({ name }) => name))}; to stop such a service, name it`,
+        `these services were not stopped, because their profile is not enabled or they are not in the Compose files: ${shortList(left.map(({ name }) => name))}; to stop such a service, run "tsctl stop SERVICE"`,
       );
     if (open.length === 0)
       display.conclude(`nothing to stop${before.services.size === 0 ? `: there is no stack ${stack}` : ""}`);
@@ -109,7 +109,8 @@ async function stopInOrder(
     }
     return open.size === 0 || undefined;
   };
-  const late = (time: string) => `not stopped within ${time}: ${shortList([...open].map(({ name }) => name))}`;
+  const late = (time: string) =>
+    `these services have not stopped within ${time}: ${shortList([...open].map(({ name }) => name))}; to see their tasks, run "tsctl stack ps ${stack}"`;
   await pollOrFail(options, round, late);
   if (failures.length > 0) throw new CommandError(failures.join("; "));
 }

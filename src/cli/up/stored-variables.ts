@@ -55,9 +55,12 @@ export async function withStoredVariables(
   const { values, version } = (await unlessStatus(Status.PERMISSION_DENIED, reading)) ?? { values: {}, version: 0 };
   const withheld = names.filter((name) => !Object.hasOwn(values, name));
   if (deploys && withheld.length > 0) {
-    throw new DetailedError(`nothing was changed: this certificate cannot read the variables of ${given.name}`, [
-      "Use a client certificate with full access, or add --images-only to deploy only new images with this certificate.",
-    ]);
+    throw new DetailedError(
+      `nothing was changed: your client certificate cannot read the variables that the cluster stores for project ${given.name}`,
+      [
+        "Use a client certificate with full access, or add --images-only to deploy only new images with this certificate.",
+      ],
+    );
   }
   if (names.length === 0) return { ...none, version };
   const project = { ...bare, storedVariables: values };
@@ -160,10 +163,13 @@ function refuseWithheld(project: ComposeProject, withheld: readonly string[]): v
   const used = withheld.length > 0 ? readOrRefuse(() => variablesOfImages(project)) : [];
   const names = withheld.filter((name) => used.includes(name));
   if (names.length === 0) return;
-  throw new DetailedError(`nothing was changed: this certificate cannot read the stored value of ${shortList(names)}`, [
-    'A limited certificate can read only the variables that appeared under "image:" or "build:" at the last "tsctl up" with full access.',
-    'Run "tsctl up" once with full access, or set the value in the shell.',
-  ]);
+  throw new DetailedError(
+    `nothing was changed: your client certificate cannot read the ${names.length === 1 ? "variable" : "variables"} ${shortList(names)}, which the cluster stores`,
+    [
+      'Your certificate has limited access. It can read a stored variable only if "image:" or "build:" used that variable when a client with full access last ran "tsctl up".',
+      `Run "tsctl up" once as a client with full access, or set ${shortList(names)} in your shell.`,
+    ],
+  );
 }
 
 /** @throws CommandError */
@@ -171,7 +177,7 @@ function refuseChosenFiles(project: ComposeProject): void {
   const names = variablesChoosingFiles(project);
   if (names.length === 0) return;
   throw new CommandError(
-    `nothing was changed: a file path under include or extends cannot use a variable that is stored in the cluster; set ${shortList(names)} in .env or in the shell`,
+    `nothing was changed: a file path under include or extends uses the ${names.length === 1 ? "variable" : "variables"} ${shortList(names)}, which ${names.length === 1 ? "is" : "are"} stored in the cluster; such a path cannot use stored variables; set ${shortList(names)} in .env or in the shell`,
   );
 }
 
@@ -187,22 +193,22 @@ function refuseDifferences({ flags }: Invocation, project: ComposeProject, local
     isNamed || flags.file !== undefined || flags.projectDirectory !== undefined || flags.envFile !== undefined
       ? ["-p", project.name]
       : [];
-  const [values, lines] = names.length === 1 ? ["value", "that line"] : ["values", "these lines"];
+  const [values, variables] = names.length === 1 ? ["value", names[0]] : ["values", "these variables"];
   throw new DetailedError(
-    `nothing was changed: ${file} differs from the stored ${values} of ${shortList(names)} in project ${project.name}`,
+    `nothing was changed: ${file} differs from the ${values} of ${shortList(names)} that the cluster stores for project ${project.name}`,
     [
       ...(names.length > 5 ? [`All that differ: ${names.join(", ")}.`] : []),
-      `To deploy the stored ${values}, remove ${lines} from ${file}.`,
+      `To deploy with the cluster's ${values}, remove ${variables} from ${file}.`,
       ...(isNamed
         ? [
-            `If ${file} is meant for a deployment under another project name, store its values for that project with "tsctl env import", and then delete the file.`,
+            `If the file is meant for another project name, not for ${project.name}, store its values for that project with "tsctl env import -p NAME", and then delete the file.`,
           ]
         : []),
     ],
     [
-      ["To see who stored what", tsctl("env ls", ...which)],
-      [`To store all of ${file}`, tsctl("env import", ...which, "--replace", file)],
-      ["To store one value", tsctl("env set", ...which, names[0]!)],
+      ["To see who stored each variable", tsctl("env ls", ...which)],
+      ["To replace the stored values with those of the file", tsctl("env import", ...which, "--replace", file)],
+      ["To change one stored value", tsctl("env set", ...which, names[0]!)],
     ],
   );
 }

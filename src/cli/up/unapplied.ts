@@ -37,17 +37,19 @@ export async function withUnapplied(
   const found = compare(request, { services, networks, configs }, chosen);
   if (found instanceof ClientError) {
     printWarnings(terminal, [
-      `cannot check whether your files also change settings that --images-only does not apply; ${found.message}; the deployment of the images goes on`,
+      `cannot check whether your files change more than images; ${found.message}; the images are deployed anyway, and --images-only skips any other change`,
     ]);
     return run;
   }
   if (found.length === 0) return run;
   printWarnings(
     terminal,
-    found.map((one) => `--images-only does not apply ${unappliedText(one)}`),
+    found.map(
+      (one) => `--images-only deploys only images, so it skips this change in your files: ${unappliedText(one)}`,
+    ),
   );
   const removes = found.some(({ fields }) => fields.length === 0) ? " --remove-orphans" : "";
-  terminal.writeError(`  To apply your files, run "tsctl up${removes}" with full access.\n`);
+  terminal.writeError(`  To apply all changes, run "tsctl up${removes}" as a client with full access.\n`);
   if (flags.dryRun !== true) run.checkStrict("nothing was changed");
   return { ...run, source: { ...run.source, unapplied: limitUnapplied(found) } };
 }

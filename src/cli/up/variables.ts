@@ -36,7 +36,8 @@ export interface LoadedProject {
 
 export function lostTexts(changes: readonly UnsetChange[]): readonly string[] {
   return changeTexts(changes, "is no longer set, which would change").map(
-    (text) => `${text}; set the variable in .env or in the environment, or add --accept-defaults`,
+    (text) =>
+      `${text}; set the variable again in .env or in the shell; to deploy without the variable instead, add --accept-defaults`,
   );
 }
 

@@ -50,5 +50,7 @@ async function adviceLines(command: Command, invocation: Invocation): Promise<re
       return full === name ? [] : [`In this project, the full name of ${name} is ${full}.`];
     }),
   );
-  return lines.flat().length > 0 ? ["Commands that remove or restore data take only full names.", ...lines.flat()] : [];
+  return lines.flat().length > 0
+    ? ["This command needs full names, like all commands that remove or restore data.", ...lines.flat()]
+    : [];
 }

@@ -133,7 +133,7 @@ function observe({ terminal, flags }: Invocation, addresses: readonly SshHost[])
 
 function refuse({ terminal }: Invocation, problems: readonly Finding[]): never {
   terminal.writeError(problemsText(problems));
-  throw new CommandError("the upgrade cannot begin; nothing was changed");
+  throw new CommandError("the upgrade cannot begin, because of the problems above; nothing was changed");
 }
 
 /** @param isPatient whether a manager is known to exist, which an earlier run may just have restarted @throws ClientError */

@@ -28,7 +28,9 @@ export function readBounded(path: string, maxBytes: number): Buffer {
 export function readPem(path: string, flag: string): string {
   // As it is, or in base64. The logs of pipelines must not get a private key.
   if (/-----BEGIN |^LS0tLS1CRUdJT/.test(path))
-    throw new UsageError(`${flag}: this is the content of a PEM file; write it to a file, and give the path`);
+    throw new UsageError(
+      `${flag}: the value must be the path of a PEM file, not its content; write the content to a file, and give the path of that file`,
+    );
   let bytes: Buffer;
   try {
     bytes = readBounded(path, MAX_PEM_BYTES);

@@ -28,7 +28,7 @@ const createVolume: Action = async (invocation) => {
   const ignored = Object.keys(draft.labels).find(isBackupLabel);
   if (ignored !== undefined) {
     throw new UsageError(
-      `--label: ${ignored} has no effect here, so the volume was not created; set the label on the service that uses the volume, or with volume-label in that service's --mount`,
+      `--label: ${ignored} has no effect when it is set with "tsctl volume create", so the volume was not created; set the label on the service that uses the volume instead, either as a service label or with volume-label in its --mount`,
     );
   }
   const wanted = flags.value("--node", nonEmpty);
@@ -41,7 +41,7 @@ const createVolume: Action = async (invocation) => {
   printWarnings(terminal, labelWarnings("volume", draft.labels));
   if (pin?.nodeId && pin.nodeId !== node.id) {
     printWarnings(terminal, [
-      `volume ${name} is pinned to node ${pin.nodeName}, so tasks do not use the copy on node ${nodeName(node)}; to move the data to ${nodeName(node)}, use "tsctl volume move"; to switch tasks to that copy without moving the data, use "tsctl volume pin"`,
+      `volume ${name} is pinned to node ${pin.nodeName}, which means that tasks use only the copy on that node; tasks do not use the copy on node ${nodeName(node)}; to move the data to ${nodeName(node)}, use "tsctl volume move"; to make tasks use the copy on ${nodeName(node)} without moving the data, use "tsctl volume pin"`,
     ]);
   }
   if (settings.format === "json") printJson(invocation, [{ id: made, name: made, node: nodeName(node) }]);
@@ -65,7 +65,7 @@ function missingSettings(
     const keys = unmet.map((line) => line.split("=", 1)[0]).join(", ");
     return unmet.length === 0
       ? []
-      : `volume ${volume.name} already exists on node ${node}; its ${kind} were not changed: ${keys}`;
+      : `volume ${volume.name} already exists on node ${node}; the ${kind} of an existing volume cannot be changed, so these ${kind} were ignored: ${keys}`;
   });
 }
 

@@ -54,8 +54,9 @@ export function onlyVolume<Volume extends LocatedVolume>(
   }
   if (others.length > 0) {
     const nodes = volumes.map(({ node }) => node);
-    const choice = `choose one with --node: ${firstFew(nodes, MAX_NAMED)}`;
-    throw new CommandError(`volume ${name} exists on ${volumes.length} nodes: ${choice}`);
+    throw new CommandError(
+      `volume ${name} exists on ${volumes.length} nodes: ${firstFew(nodes, MAX_NAMED)}; choose one of them with --node`,
+    );
   }
   if (purpose === "remove" && unknown !== "") {
     throw new CommandError(

@@ -163,7 +163,7 @@ function endOf(target: Task | undefined): string | undefined {
 function whyNotStarted(task: Task, targetEnd: string | undefined): string | undefined {
   const { err, runtimeStatus } = task.status ?? {};
   if (!isWanted(task) || hasEnded(task))
-    return runtimeStatus ? undefined : err || evictionReason(task) || "it was stopped";
+    return runtimeStatus ? undefined : err || evictionReason(task) || "the task was stopped before it could start";
   if (stateOf(task) < TaskState.ASSIGNED) return err;
   return stateOf(task) < TaskState.STARTING ? targetEnd : undefined;
 }
