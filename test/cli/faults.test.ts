@@ -62,7 +62,10 @@ const wrongUsage: readonly (readonly [readonly string[], RegExp])[] = [
   [["service", "update", "web"], /nothing to update/],
   [["service", "update", "web", "--rollback", "--force"], /--rollback cannot be combined with other changes/],
   [["service", "update", "web", "--publish-rm", "443"], /--publish-rm: the service does not publish 443\/tcp/],
-  [["service", "ps", "web", "--filter", "state=up"], /--filter: "state=up" is not desired-state=, /],
+  [
+    ["service", "ps", "web", "--filter", "state=up"],
+    /--filter: "state=up" is not a valid filter\n +Write desired-state=, /,
+  ],
   [["service", "ps", "web", "--filter", "desired-state=up"], /--filter: desired-state=up is not ready, running, /],
   [["network", "create", "shop", "--subnet", "10.0.0.0"], /--subnet: "10\.0\.0\.0" is not a subnet/],
   [

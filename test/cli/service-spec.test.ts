@@ -129,7 +129,7 @@ const refusals: readonly (readonly [string, Record<string, unknown>, readonly st
   ["no command", { name: "web" }, [], /nothing to run; specify --image, or a command/],
   ["no image", { name: "web", runtime: "container" }, [], /nothing to run; specify --image$/],
   ["empty command", { name: "web" }, [""], /nothing to run/],
-  ["a name behind the command", {}, ["x", "--name", "web"], /^--name: service flags must come before/],
+  ["a name behind the command", {}, ["x", "--name", "web"], /^--name: the flags of a service must come before/],
   ["bad name", { name: "-" }, ["x"], /^--name: "-" is not a valid name/],
   ["bad runtime", { name: "web", runtime: "vm" }, ["x"], /^--runtime: "vm" is not one of process, container/],
   ["bad mode", { name: "web", mode: "daemon" }, ["x"], /^--mode/],

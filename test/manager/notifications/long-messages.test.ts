@@ -192,16 +192,15 @@ test("a rollback names the failure of the new version", (t) => {
   t.regex(play([[1, rolledBack(0)]])[0]!.entries[0]!.cause, /^web\.1 of the new version failed: .*exits with status 3/);
 });
 
-test("a cause has a line for each fact, and a command for a host names the host instead of ssh", (t) => {
+test("a cause has a line for each fact, but stays one line in JSON", (t) => {
   const [message] = play([[2, { ...well, ...down("h1") }]]) as [Message];
   t.regex(
     bodyOf(message, message.timeMs, 1000),
-    /^Cause: [^;\n]+\.\nService web [^;\n]+\.\nNext step, as root on the host h1: systemctl status tswarmd$/,
+    /^Cause: [^;\n]+\.\nService web [^;\n]+\.\nNext step: ssh \S+ systemctl status tswarmd$/,
   );
-  const { cause, command, onHost } = message.entries[0]!;
+  const { cause, command } = message.entries[0]!;
   t.regex(cause, /^[^\n]+; [^\n]+$/);
   t.regex(command, /^ssh \S+ systemctl status tswarmd$/);
-  t.deepEqual(onHost, { name: "h1", command: "systemctl status tswarmd" });
 });
 
 test("an end says how long the problem lasted, and keeps the released values", (t) => {

@@ -3,7 +3,6 @@ import { NodeStatus_State as NodeState } from "../../../../api/generated/docker/
 import type { HealthReport } from "../../../../api/generated/tswarm/v1/node_reports.js";
 import { rulesOf } from "../../../../diagnosis/kinds.js";
 import { awaitsReplicas, endingOf } from "../../../../diagnosis/notifying/endings.js";
-import { hostStepOf } from "../../../../diagnosis/notifying/host-step.js";
 import { groupId, problemId } from "../../../../diagnosis/notifying/problem-id.js";
 import { awaitsAnswer, unprovenMs } from "../../../../diagnosis/notifying/route-endings.js";
 import type { Subject, WordedProblem } from "../../../../diagnosis/problem.js";
@@ -28,7 +27,7 @@ export function observe(snapshot: ClusterSnapshot, problems: readonly WordedProb
     kind !== "rule-failed" &&
     failures.some(({ affected = [] }) => affected.length === 0 || affected.some(({ id }) => id === subject.id));
   return {
-    conditions: problems.flatMap((problem) => conditionsOf(snapshot, sendable(snapshot, problem), nowMs)),
+    conditions: problems.flatMap((problem) => conditionsOf(snapshot, sendable(problem), nowMs)),
     isHidden: (alert) =>
       (alert.subject.kind !== "node" && covered.has(alert.subject.id)) ||
       isUnjudged(alert) ||
@@ -95,17 +94,14 @@ function named(subject: Subject): Subject {
 }
 
 /** Limits the texts of a problem, and removes the output of programs. */
-function sendable(snapshot: ClusterSnapshot, { output: _, ...problem }: WordedProblem): Condition["problem"] {
-  // A command that was cut might do something else.
-  const command = oneLine(problem.command) === problem.command ? problem.command : "tsctl why";
-  const step = hostStepOf(snapshot, { ...problem, command });
+function sendable({ output: _, ...problem }: WordedProblem): WordedProblem {
   return {
     ...problem,
     subject: named(problem.subject),
     affected: problem.affected?.map(named) ?? [],
     summary: oneLine(problem.summary, 200),
     cause: oneLine(problem.cause, 900),
-    command,
-    onHost: step && { ...step, name: oneLine(step.name, 100) },
+    // A command that was cut might do something else.
+    command: oneLine(problem.command) === problem.command ? problem.command : "tsctl why",
   };
 }

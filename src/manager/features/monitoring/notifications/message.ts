@@ -2,7 +2,6 @@
 import type { NotificationTarget } from "../../../../api/generated/tswarm/v1/notifications.js";
 import { humanDuration, utcText } from "../../../../api/time.js";
 import { groupBy } from "../../../../async/get-or-add.js";
-import type { HostStep } from "../../../../diagnosis/notifying/host-step.js";
 import type { WordedProblem } from "../../../../diagnosis/problem.js";
 import { counted } from "../../../../model/text/format.js";
 import { messageParts } from "../../../../model/text/message-parts.js";
@@ -14,8 +13,6 @@ export interface Entry extends Pick<WordedProblem, "severity" | "subject" | "sum
   /** COMPAT(0.3.0): a problem that such a leader has sent is resolved without it. */
   readonly kind?: WordedProblem["kind"] | undefined;
   readonly status: "firing" | "resolved";
-  /** The same command without ssh, if it has to run on a certain host. */
-  readonly onHost?: HostStep | undefined;
   /** The conditions that it is about; each appears again when it is resolved. */
   readonly ids: readonly string[];
   readonly since: string;
@@ -57,21 +54,10 @@ export function messageOf(
     ids: readonly string[],
     texts: Omit<Entry, "status" | "ids" | "since">,
   ): Entry => {
-    const { kind, severity, subject, summary, cause, command, onHost } = texts;
+    const { kind, severity, subject, summary, cause, command } = texts;
     const since = new Date(alertOf.get(ids[0]!)!.sinceMs).toISOString();
     const sentIds = new Set(ids.map((id) => alertOf.get(id)!.sentAs ?? id));
-    return {
-      status,
-      ids: [...sentIds],
-      kind,
-      severity,
-      subject,
-      summary,
-      cause,
-      command,
-      ...(onHost && { onHost }),
-      since,
-    };
+    return { status, ids: [...sentIds], kind, severity, subject, summary, cause, command, since };
   };
   const firing = (conditions: readonly Condition[]): Entry[] =>
     [...groupBy(conditions.filter(isWanted), ({ problem }) => problem)].map(([problem, group]) =>
@@ -126,14 +112,13 @@ function headingOf({ status, severity, subject, summary, repeated, removed, now 
   return `${label}: ${subject.kind === "cluster" ? "" : `${subject.kind} ${subject.name}: `}${now}`;
 }
 
-function detailsOf(entry: Entry): string {
-  const { status, summary, cause, since, until, repeated } = entry;
+function detailsOf({ status, summary, cause, command, since, until, repeated }: Entry): string {
   const start = utcText(Date.parse(since));
   if (status === "firing")
     return [
       ...(repeated ? [`It began at ${start}.`] : []),
       ...causeLines(cause),
-      ...(entry.command ? [nextStep(entry)] : []),
+      ...(command ? [`Next step: ${command}`] : []),
     ].join("\n");
   if (until === undefined) return `It began at ${start}.`;
   return `The problem lasted ${humanDuration(Date.parse(until) - Date.parse(since))}, from ${start}.\nIt was: ${summary}`;
@@ -144,8 +129,4 @@ function causeLines(cause: string): readonly string[] {
   const { headline, details, hints } = messageParts(cause);
   const further = [...details, ...hints.map(([purpose, command]) => `${purpose}: ${command}`)];
   return [`Cause: ${further.length === 0 ? headline : headline.replace(/(?<![.?])$/, ".")}`, ...further];
-}
-
-function nextStep({ command, onHost }: Entry): string {
-  return onHost ? `Next step, as root on the host ${onHost.name}: ${onHost.command}` : `Next step: ${command}`;
 }

@@ -1,7 +1,6 @@
 /** Decides which problems have lasted long enough to be sent, and which have ended. This module is pure. */
 import { groupBy } from "../../../../async/get-or-add.js";
 import type { ProblemEnding } from "../../../../diagnosis/notifying/endings.js";
-import type { HostStep } from "../../../../diagnosis/notifying/host-step.js";
 import type { Subject, WordedProblem } from "../../../../diagnosis/problem.js";
 
 /** One thing that can be wrong with one object. The problems that show it may come and go under different keys while it lasts. */
@@ -21,7 +20,7 @@ export interface Condition {
   /** How many things the subject's node could not check. */
   readonly unchecked: number;
   readonly isSilenced: boolean;
-  readonly problem: WordedProblem & { readonly onHost?: HostStep | undefined };
+  readonly problem: WordedProblem;
 }
 
 /** A condition that was sent, and has not ended. */
