@@ -1,5 +1,8 @@
 import { UsageError } from "./failure.js";
 
+/** A reason that begins like this has the flag as its subject, and follows it without a colon. */
+const PREDICATE = /^(?:requires|cannot be|applies|only applies) /;
+
 /** Reads the flags of one command, each through the function that checks its values. */
 export class FlagReader {
   constructor(private readonly flags: Readonly<Record<string, unknown>>) {}
@@ -48,7 +51,7 @@ export class FlagReader {
   /** Rejects flags that have no meaning for this command. @throws UsageError */
   refuse(flags: readonly string[], why: string): void {
     const given = flags.find((flag) => this.has(flag));
-    if (given !== undefined) throw new UsageError(`${given}: ${why}`);
+    if (given !== undefined) throw new UsageError(`${given}${PREDICATE.test(why) ? "" : ":"} ${why}`);
   }
 
   private raw(flag: string): unknown {

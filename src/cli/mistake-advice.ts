@@ -1,6 +1,6 @@
 /**
- * Adds advice to the errors whose words are Docker's, and so cannot have any themselves: an unknown name, and a port
- * that is taken. Only what tsctl prints depends on these patterns, and no decision.
+ * Adds advice to the errors whose words are Docker's or are read by older nodes, and so cannot have any themselves,
+ * such as an unknown name or a port that is taken. Only what tsctl prints depends on these patterns, and no decision.
  */
 import { stackOf } from "../model/labels/stack-labels.js";
 import { isNear } from "../model/text/is-near.js";
@@ -28,6 +28,20 @@ const UNKNOWN_NAME = /^no such ([a-z, ]+): ([^\s;]+)$/;
 const PORT_IN_USE = /port '(\d+)' is already in use by service '([^']+)' \(\w+\)(?: as a host-published port)?/g;
 const MAX_SUGGESTED = 3;
 
+/** Each pattern has its replacement. The first is for a name that "ingress convert" has written. */
+const PLAIN_WORDS: readonly (readonly [RegExp, string])[] = [
+  [
+    /there is no policy (unconverted-\S+): create it with /g,
+    'the ingress policy $1 does not exist; "tsctl ingress convert" wrote this name in place of a Traefik setting that it could not convert; to create a policy that replaces the setting, run ',
+  ],
+  [/there is no policy (\S+): create it with /g, "the ingress policy $1 does not exist; to create the policy, run "],
+  [/would share a node with another member of its service/g, "would share a node with another replica of its service"],
+  [
+    /(?:ContainerSpec: )?(sysctl "[^"]+" is not in a separate kernel namespace)/g,
+    "$1, so a container cannot set it; remove the sysctl from the service, and set it on the hosts",
+  ],
+];
+
 /** Lists no names where the cluster does not tell them. */
 export function namesIn(connect: () => Promise<Connection>): ListNames {
   return async (kind) => (await unlessFailed(connect().then(NAMES[kind]))) ?? [];
@@ -37,13 +51,17 @@ export function namesIn(connect: () => Promise<Connection>): ListNames {
 export async function withMistakeAdvice(message: string, listNames: ListNames): Promise<string> {
   const [, words = "", typed = ""] = UNKNOWN_NAME.exec(message) ?? [];
   const kinds = words.split(/, | or /).filter((word): word is NamedKind => Object.hasOwn(NAMES, word));
-  if (kinds.length === 0) return withPortAdvice(message);
+  if (kinds.length === 0) return withPortAdvice(withPlainWords(message));
   const names = new Set((await Promise.all(kinds.map(listNames))).flat());
   // The objects of a stack are often typed without its name.
   const isMeant = (name: string): boolean => isNear(typed, name) || isNear(typed, name.slice(name.indexOf("_") + 1));
   const meant = [...names].filter((name) => name !== typed && isMeant(name)).sort();
   if (meant.length > 0) return `${message}; did you mean ${meant.slice(0, MAX_SUGGESTED).join(" or ")}?`;
   return [message, ...kinds.map((kind) => `to list the ${kind}s, run "tsctl ${kind} ls"`)].join("; ");
+}
+
+export function withPlainWords(message: string): string {
+  return PLAIN_WORDS.reduce((text, [pattern, plain]) => text.replace(pattern, plain), message);
 }
 
 export function withPortAdvice(message: string): string {

@@ -196,7 +196,10 @@ function rpcError({ code, details, refusal }: CallFailure, path: string, server:
     case Status.UNIMPLEMENTED:
       // A server may also use this code for a request that it does not support; that has a reason of its own.
       if (details !== "" && !UNKNOWN_CALL.test(details)) return new RpcError(details, code, refusal);
-      return new UnknownCallError(`tswarmd at ${where} does not support ${path.slice(1)}: ${details}`, code);
+      return new UnknownCallError(
+        `tswarmd at ${where} does not support ${path.slice(1)}: ${details}; that tswarmd may be older than this client; to compare the versions, run "tsctl version"`,
+        code,
+      );
   }
   return new RpcError(details || `${statusName(code)} from tswarmd at ${where}`, code, refusal);
 }

@@ -42,7 +42,7 @@ function ambiguous(kind: string, argument: string, found: readonly Candidate[]):
   const shown = found.slice(0, MAX_SHOWN).map(({ id, name }) => (name === "" ? id : `${id} (${name})`));
   if (found.length > MAX_SHOWN) shown.push(`${found.length - MAX_SHOWN} more`);
   return new ClientError(
-    `${kind} ${argument} is ambiguous (${found.length} matches): ${shown.join(", ")}; use a longer ID`,
+    `${kind} ${argument} is ambiguous (${found.length} matches): ${shown.join(", ")}; specify the one that you mean by its full ID`,
   );
 }
 

@@ -42,7 +42,7 @@ export function checkUnchanged(before: Service, present: Service, spec?: Service
 }
 
 export function removedError(name: string): ClientError {
-  return new ClientError(`the service ${name} was removed while waiting for it`);
+  return new ClientError(`the service ${name} was removed before its tasks were ready`);
 }
 
 /**

@@ -16,11 +16,12 @@ export function returningValues(name: string, present: ServiceSpec, earlier: Ser
     .filter((secret) => !isArchiveSecret({ kind: "secret", name: secret }));
   const added = new Set([...variables].filter((one) => !then!.env.some((entry) => entry.split("=")[0] === one)));
   const earlierOnes = new Set([...variables].filter((one) => !added.has(one)));
-  const all = [...listed("secret", new Set(secrets)), ...listed("variable", earlierOnes)];
+  const values = earlierOnes.size > 1 ? "values" : "value";
   return [
-    ...(all.length > 0 ? [`service ${name} goes back to its earlier ${all.join(", and ")}`] : []),
-    ...listed("variable", added).map((text) => `service ${name} loses the new ${text}`),
-  ];
+    ...listed("secret", new Set(secrets)).map((text) => `puts back the earlier ${text}`),
+    ...listed("environment variable", earlierOnes).map((text) => `puts back the earlier ${values} of the ${text}`),
+    ...listed("environment variable", added).map((text) => `removes the newly added ${text}`),
+  ].map((text) => `in service ${name}, the rollback ${text}`);
 }
 
 /** Whether a route uses this secret. It takes the newest version, so a removal would bring an old password back. */

@@ -11,7 +11,7 @@ import {
 import { isJob } from "../model/service-spec.js";
 import { isStopped } from "../model/stacks/handover-stop.js";
 import { isStoppedByUser } from "../model/stacks/user-stop.js";
-import { notesAbout } from "../model/status/update-report.js";
+import { rollbackNote } from "../model/status/update-wording.js";
 import { hasLeftPrevious, lastConverged } from "../model/updates/last-converged.js";
 import { rerunsSchemaMigration, versionToRestore } from "../model/updates/rollback-target.js";
 import { safeRollback } from "../model/updates/safe-rollback.js";
@@ -119,13 +119,15 @@ export function planUndo(
     const target = { ...recorded, spec: earlier, specVersion: version.specVersion };
     const isHandover = isStopped(before.spec) || isStopped(earlier);
     if (!isHandover && rerunsSchemaMigration(target, before, tasks, runsOnce(failed, name))) {
-      notes.push(`service ${name} stays as it is, since migrations are not undone`);
+      notes.push(
+        `service ${name} is not rolled back, because it counts as a database migration, and migrations are not undone`,
+      );
       return [];
     }
     const { spec, notes: rollbackNotes } = isHandover
       ? { spec: earlier, notes: {} }
       : safeRollback(before.spec, earlier, false, networkOf);
-    const note = notesAbout(`service ${name}`, rollbackNotes);
+    const note = rollbackNote(name, rollbackNotes);
     if (!spec) throw new ClientError(note ?? `service ${name}`);
     if (note) notes.push(note);
     notes.push(...returningValues(name, before.spec, spec));

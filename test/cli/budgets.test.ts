@@ -59,7 +59,7 @@ test("--ignore-budget ends the wait of a drain, and needs one", async (t) => {
 
 test("--ignore-budget is refused where a backup or a move is cancelled", async (t) => {
   const { tsctl } = await startCluster(t);
-  const stderr = "tsctl: --ignore-budget: cannot be combined with --cancel\n";
+  const stderr = "tsctl: --ignore-budget cannot be combined with --cancel\n";
   for (const command of ["backup create", "volume move"]) {
     t.like(await tsctl(`${command} data --cancel --ignore-budget`), { status: 2, stderr });
   }

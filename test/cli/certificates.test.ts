@@ -209,8 +209,8 @@ test("Ctrl-C ends the waiting, and the rotation goes on", async (t) => {
 });
 
 const BAD_CA: readonly (readonly [readonly string[], RegExp])[] = [
-  [["--cert-expiry", "2h"], /--cert-expiry: requires --rotate/],
-  [["--ca-cert", "x"], /--ca-cert: requires --rotate/],
+  [["--cert-expiry", "2h"], /--cert-expiry requires --rotate/],
+  [["--ca-cert", "x"], /--ca-cert requires --rotate/],
   [["--rotate", "--ca-cert", "/nonexistent"], /--ca-cert: cannot read/],
   [["--rotate", "--external-ca", "protocol=cfssl,url=https://ca"], /requires the --ca-cert flag/],
 ];

@@ -219,6 +219,9 @@ test("net inspect of agents that hold no link says which", async (t) => {
     const { status, stdout, stderr } = await run("net", "inspect", "shop", ...flags);
     t.is(status, 1);
     t.regex(stdout, /not connected/);
-    t.regex(stderr, /^tsctl: cannot inspect shop: no node has answered\n {2}host1, host2: .*not connected\n/);
+    t.regex(
+      stderr,
+      /^tsctl: cannot inspect shop: no node has answered\n {2}host1, host2: .*not connected to the leading manager\n/,
+    );
   }
 });

@@ -482,7 +482,7 @@ test("objects are found by id, name and prefix", async (t) => {
   t.is(ambiguous.status, 1);
   t.is(
     oneLine(ambiguous.stderr),
-    `tsctl: service s is ambiguous (2 matches): ${id("sweb")} (web), ${id("sapi")} (api); use a longer ID\n`,
+    `tsctl: service s is ambiguous (2 matches): ${id("sweb")} (web), ${id("sapi")} (api); specify the one that you mean by its full ID\n`,
   );
 });
 

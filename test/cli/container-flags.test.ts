@@ -198,7 +198,7 @@ const REFUSED: readonly (readonly [Flags, string[], RegExp])[] = [
   [{ image: "" }, [], /^--image: "" is empty/],
   [{ image: undefined, runtime: "container" }, ["a b"], /^the image argument: "a b" is not a valid image name/],
   [{ runtime: "process" }, ["x"], /^--image: the service runs a process/],
-  [{ args: "a" }, ["b"], /^--args: cannot be combined with arguments/],
+  [{ args: "a" }, ["b"], /^--args cannot be combined with arguments/],
   [{ entrypoint: "sh -c 'a" }, [], /^--entrypoint: "sh -c 'a" has an unclosed quote/],
   [{ entrypoint: "a\\" }, [], /^--entrypoint: .* a trailing backslash/],
   [{ sysctl: ["=1"] }, [], /^--sysctl: "=1" is not KEY=VALUE/],

@@ -63,7 +63,10 @@ const ANSWERED: readonly (readonly [string, RegExp])[] = [
   ["service update web --label a=b", /^tsctl: --label: use --label-add/],
   ["service update web -p 80", /^tsctl: -p: use --publish-add/],
   ["service scale web 3", /use web=3\n$/],
-  ["service ls --format {{.Nope}}", /^tsctl: --format: unknown field \.Nope: \. has \.ID, .*\.Replicas/],
+  [
+    "service ls --format {{.Nope}}",
+    /^tsctl: --format: unknown field \.Nope: the available fields are \.ID, .*\.Replicas/,
+  ],
   ["service ls --format {{.Name", /^tsctl: --format: .*unclosed/],
   ["service rm web --format {{.Name}}", /^tsctl: --format: this command supports only table and json/],
   [

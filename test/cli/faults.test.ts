@@ -192,7 +192,7 @@ test("the server's refusal is shown in its own words, on one line", async (t) =>
   });
   t.is(
     (await tsctl(peer, "node", "ls")).stderr,
-    `tsctl: tswarmd at ${peer.socket} does not support docker.swarmkit.v1.Control/ListNodes: unknown method\n`,
+    `tsctl: tswarmd at ${peer.socket} does not support docker.swarmkit.v1.Control/ListNodes: unknown method; that tswarmd may be older than this client; to compare the versions, run "tsctl version"\n`,
   );
   peer.overrides.set("listNodes", () => {
     throw new Refusal(status.UNIMPLEMENTED, "cluster volumes are not available");

@@ -409,7 +409,10 @@ test("a policy reaches the proxies before the command ends, and its passwords re
     "process",
     "/bin/true",
   ];
-  t.regex((await tsctl(...withPolicy("staf"))).stderr, /^tsctl: route shop.test\/: there is no policy staf: /);
+  t.regex(
+    (await tsctl(...withPolicy("staf"))).stderr,
+    /^tsctl: route shop.test\/: the ingress policy staf does not exist/,
+  );
   await output(...withPolicy("staff"));
 
   await output("ingress", "policy", "set", "staff", "compress=true", "--rm", "hsts");

@@ -72,7 +72,7 @@ test("what the cluster would refuse is not sent", async (t) => {
   await refused(
     t,
     2,
-    /--template-driver: "jinja" is not one of golang/,
+    /--template-driver: "jinja" is not supported.*the only supported value is golang/,
     "config",
     "create",
     "--template-driver",

@@ -197,7 +197,10 @@ test("five releases keep their revisions, images and secrets", async (t) => {
   t.regex((await tsctl("stack rollback --to 2 shop")).stderr, /cannot be restored: only the last 5 releases are kept/);
   await succeed("secret rm shop_key.4");
   const gone = "the secret shop_key.4 of service shop_web was removed";
-  t.is((await tsctl("stack rollback --to 4 shop")).stderr, `tsctl: release 4 of shop cannot be restored: ${gone}\n`);
+  t.is(
+    (await tsctl("stack rollback --to 4 shop")).stderr,
+    `tsctl: release 4 of shop cannot be restored: ${gone}; to list the other releases, run "tsctl stack history shop"\n`,
+  );
   t.is(
     (await succeed("stack history shop")).stderr,
     `releases before 3 cannot be restored any more\nrelease 4 cannot be restored: ${gone}\n`,
@@ -230,7 +233,7 @@ test("an interrupted deployment is marked until the same one succeeds, and a fai
   await cluster.call(ControlService.removeService, { serviceId: service("api").id });
   t.is((await failing.outcome).status, 1);
   t.deepEqual(await history("{{.State}}"), ["deployed", "deployed", "failed"]);
-  t.regex((await tsctl("stack rollback --to 3 shop")).stderr, /its deployment did not succeed/);
+  t.regex((await tsctl("stack rollback --to 3 shop")).stderr, /the deployment of that release did not succeed/);
 });
 
 test("what ran before the first release can be restored, and half a rollback is pointed out", async (t) => {

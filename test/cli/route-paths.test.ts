@@ -65,7 +65,7 @@ test("a loop is refused, within a service and across two, and named when a remov
     "redirect=/app/":
       /the redirect would loop \(a\.test\/ → a\.test\/app\/\); .* or set tswarm\.http\.path-match=exact, which .*\n$/,
     "path=/x$ port=80": /cannot end in .* label path-match to starts-with .* or to exact \(for \$\)\n$/,
-    "path-match=prefix port=80": /"prefix" is not segments, exact or starts-with/,
+    "path-match=prefix port=80": /"prefix" is not one of the values segments, exact or starts-with/,
     "deny=false": /tswarm\.http\.port is missing/,
   };
   for (const [keys, message] of Object.entries(refusals)) t.regex(oneLine((await create("bad", keys)).stderr), message);

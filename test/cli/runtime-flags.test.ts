@@ -246,7 +246,7 @@ const REFUSED: readonly (readonly [string, Flags, RegExp])[] = [
   ["swappiness", { memorySwappiness: "101" }, /^--memory-swappiness: "101" is not an integer between 0 and 100/],
   ["a real-time signal", { stopSignal: "SIGRTMIN+1" }, /^--stop-signal: SIGRTMIN\+1 is a real-time signal/],
   ["one by number", { stopSignal: "40" }, /^--stop-signal: 40 is a real-time signal/],
-  ["two folders", { dir: "/a", workdir: "/b" }, /^--workdir: cannot be combined with its alias --dir/],
+  ["two folders", { dir: "/a", workdir: "/b" }, /^--workdir cannot be combined with its alias --dir/],
 ];
 for (const [title, flags, message] of REFUSED) {
   test(`create refuses: ${title}`, (t) => {

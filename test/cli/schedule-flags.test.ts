@@ -34,7 +34,7 @@ const REFUSED: readonly (readonly ["create" | "update", Record<string, string>, 
   ["update", { scheduleDeadline: "soon" }, /^--schedule-deadline: /],
   ["update", { scheduleTimeout: "30" }, /^--schedule-timeout: /],
   ["update", { scheduleKeep: "0" }, /^--schedule-keep: /],
-  ["update", { schedule: "", timeZone: "UTC" }, /^--time-zone: cannot be combined/],
+  ["update", { schedule: "", timeZone: "UTC" }, /^--time-zone cannot be combined/],
 ];
 
 for (const [of, flags, message] of REFUSED) {

@@ -139,7 +139,7 @@ const refusals: readonly (readonly [string, Record<string, unknown>, readonly st
     "concurrency of a service",
     { name: "w", maxConcurrent: "2" },
     ["x"],
-    /^--max-concurrent: only applies to replicated jobs/,
+    /^--max-concurrent only applies to replicated jobs/,
   ],
   ["no concurrency", { name: "j", mode: "replicated-job", maxConcurrent: "0" }, ["x"], /^--max-concurrent: "0"/],
   [

@@ -124,7 +124,7 @@ test("progress has the bytes and the rate, and a log gets a line only every ten 
 test("wrong command lines, and a leader of an earlier release, get one line", async (t) => {
   const cases: readonly (readonly [line: string, status: number, message: RegExp])[] = [
     ["volume move rows", 2, /--to is required/],
-    ["volume move rows --to host2 --cancel", 2, /--to: cannot be combined with --cancel/],
+    ["volume move rows --to host2 --cancel", 2, /--to cannot be combined with --cancel/],
     ["volume move /srv --to host2", 2, /VOLUME: "\/srv" includes invalid characters/],
     ["volume move rows --to host9", 1, /no such node: host9/],
     ["volume pin rows", 2, /--node is required/],
@@ -182,7 +182,7 @@ test("--move-volumes leaves a member that could only join a sibling, says so, an
     status: 0,
     stdout: "host1\n",
     stderr:
-      'tsctl: warning: volume rows would share a node with another member of its service (node host2 has db.2); the data of two replicas would then be on one node and could be lost together, so the volume stays on node host1; the task that uses the volume cannot run until host1 is active again; to move the volume anyway, run "tsctl volume move rows --to NODE"\n',
+      'tsctl: warning: volume rows would share a node with another replica of its service (node host2 has db.2); the data of two replicas would then be on one node and could be lost together, so the volume stays on node host1; the task that uses the volume cannot run until host1 is active again; to move the volume anyway, run "tsctl volume move rows --to NODE"\n',
   });
   t.is(availability(t), Availability.DRAIN);
 });

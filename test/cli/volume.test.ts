@@ -79,7 +79,7 @@ test("an unresponsive node is reported, and the volumes of the others are listed
   await refused(
     t,
     1,
-    /no such volume: other \(node host1 has no connection; node host3 is down\)/,
+    /no such volume: other; the volume may be on a node that could not be asked \(node host1 has no connection; node host3 is down\)/,
     "rm",
     "-f",
     "other",

@@ -27,7 +27,10 @@ for (const [argument, candidates, expected] of rows) {
 
 test("an ambiguous argument is rejected with a list of its matches", (t) => {
   const error = t.throws(() => pickOne("service", "ab", [web, api]), { instanceOf: ClientError });
-  t.is(error?.message, "service ab is ambiguous (2 matches): abc111 (web), abd222 (api); use a longer ID");
+  t.is(
+    error?.message,
+    "service ab is ambiguous (2 matches): abc111 (web), abd222 (api); specify the one that you mean by its full ID",
+  );
   t.throws(
     () =>
       pickOne("node", "host", [

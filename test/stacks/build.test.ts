@@ -54,7 +54,7 @@ test("what a build cannot do is refused or warned of, but only when it is asked 
     t.notThrows(() => loadText(`services: { web: { image: a, build: ${build} } }`));
   }
   t.deepEqual(loadBuild("{ sbom: true, secrets: [{ source: file, uid: '1' }] }").warnings, [
-    "these keys have no effect in a cluster: build.sbom (web), build.secrets.uid (web)",
+    "these keys of the Compose file have no effect in a cluster: build.sbom (in web), build.secrets.uid (in web)",
   ]);
 });
 

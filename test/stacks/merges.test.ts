@@ -186,7 +186,10 @@ test("a name alone in depends_on replaces an earlier condition", (t) => {
 test("the tmpfs options that a mount cannot hold get a warning", (t) => {
   const stack = load({ a: first("tmpfs: '/run:defaults,noatime,nr_inodes=1k,size=10%,mode=01777'") });
   t.deepEqual(contentOf(stack), contentOf(load({ a: first("tmpfs: '/run:mode=1777'") })));
-  t.regex(stack.warnings.join(), /: the tmpfs option noatime \(web\), .* nr_inodes=1k \(web\), .* size=10% \(web\)$/);
+  t.regex(
+    stack.warnings.join(),
+    /: the tmpfs option noatime \(in web\), .* nr_inodes=1k \(in web\), .* size=10% \(in web\)$/,
+  );
 });
 
 test("files that each include the next one twice are refused", (t) => {

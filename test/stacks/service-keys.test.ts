@@ -58,7 +58,9 @@ test("a seccomp profile is read from beside the file", (t) => {
 
 test("a process is told that it gets no rights of containers", (t) => {
   const stack = loadText("services: { web: { x-tswarm-process: true, command: a, privileged: true } }");
-  t.deepEqual(stack.warnings, ["these keys have no effect in a cluster: privileged of a process (web)"]);
+  t.deepEqual(stack.warnings, [
+    "these keys of the Compose file have no effect in a cluster: privileged of a process (in web)",
+  ]);
 });
 
 test("options of a tmpfs become those of a mount", (t) => {

@@ -340,7 +340,9 @@ services:
   t.deepEqual([command, dir, env, user], [["node", "worker.js", "--fast"], "/srv/worker", ["PORT=8080"], "worker"]);
   t.is(healthcheck, undefined);
   t.deepEqual(stack.services[0]!.spec.annotations?.labels, { "com.docker.stack.namespace": "shop" });
-  t.deepEqual(stack.warnings, ["these keys have no effect in a cluster: read_only of a process (worker)"]);
+  t.deepEqual(stack.warnings, [
+    "these keys of the Compose file have no effect in a cluster: read_only of a process (in worker)",
+  ]);
 });
 
 test("a dependency on a service of another profile is left out", (t) => {
@@ -419,8 +421,8 @@ services:
   db: {image: postgres, build: {context: .}, expose: [5432], ipc: host, networks: {default: {ipv4_address: 10.0.0.5}}}
 `);
   t.deepEqual(stack.warnings, [
-    'these keys have no effect in a cluster: container_name (web), expose (web, db), network_mode: bridge (web), restart: "no", ' +
-      "for which swarm mode uses deploy.restart_policy.condition: none (web), ipc (db), networks.ipv4_address (db)",
+    'these keys of the Compose file have no effect in a cluster: container_name (in web), expose (in web, db), network_mode: bridge (in web), restart: "no", ' +
+      "for which swarm mode uses deploy.restart_policy.condition: none (in web), ipc (in db), networks.ipv4_address (in db)",
   ]);
 });
 

@@ -18,7 +18,7 @@ test("labels and driver options of a volume decide whether it is pinned", (t) =>
 test("settings of volumes that have no effect are warned of", (t) => {
   const warnings = (service: string, volume?: string) => load(service, volume).warnings.join("\n");
   t.is(warnings('volumes: ["data:/data:ro,nocopy"]'), "");
-  t.regex(warnings('volumes: ["data:/data:readonly"]'), /the mount option readonly \(db\)/);
+  t.regex(warnings('volumes: ["data:/data:readonly"]'), /the mount option readonly \(in db\)/);
   t.regex(
     warnings('volumes: ["data:/data"]', "{ external: true, labels: [a=b] }"),
     /labels of an external volume \(data\)/,

@@ -73,8 +73,8 @@ test("what is more than a change of images is refused, with what to do", async (
     oneLine(await pipeline("--images-only", 1)),
     /shop_cache does not exist.*deploy once without --images-only, from a login with full access/,
   );
-  t.regex(await pipeline("--images-only --follow data", 2), /--follow: cannot be combined with --images-only/);
-  t.regex(await pipeline("--images-only --remove-orphans", 2), /--remove-orphans: cannot be combined/);
+  t.regex(await pipeline("--images-only --follow data", 2), /--follow cannot be combined with --images-only/);
+  t.regex(await pipeline("--images-only --remove-orphans", 2), /--remove-orphans cannot be combined/);
   t.regex(
     await pipeline("--images-only -p other", 1),
     /the stack other is not deployed, or your client certificate has no/,

@@ -185,5 +185,5 @@ async function cancelBackup(invocation: Invocation, manager: Connection, subject
 /** Says how a backup that goes on is watched and ended. */
 function runCommands(run: BackupRun): string {
   const list = run.volume === "" ? "tsctl backup-target ls" : "tsctl volume ls";
-  return `see "${list}", or cancel it with "${backupCommand(run)} --cancel"`;
+  return `to see its state, run "${list}"; to cancel it, run "${backupCommand(run)} --cancel"`;
 }

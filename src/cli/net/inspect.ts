@@ -93,7 +93,7 @@ function unansweredError(name: string, nodes: readonly NodeObservation[]): Comma
   );
   return new DetailedError(`cannot inspect ${name}: no node has answered`, reasons, [
     ["To see the state of the nodes", "tsctl node ls"],
-    ["To give them more time", `tsctl net inspect ${quote(name)} --timeout 1m`],
+    ["To wait longer for the nodes", `tsctl net inspect ${quote(name)} --timeout 1m`],
   ]);
 }
 

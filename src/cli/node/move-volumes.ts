@@ -1,4 +1,5 @@
 /** Drains a node after moving the volumes that are pinned to it. */
+
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability, type NodeSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
@@ -16,6 +17,7 @@ import { applyBudgetFlag } from "../budget-flag.js";
 import { CommandError, ExitCode } from "../failure.js";
 import type { Invocation } from "../invocation.js";
 import { warnOfNodeChange } from "../member-warnings.js";
+import { withPlainWords } from "../mistake-advice.js";
 import { printWarnings } from "../render/warnings.js";
 import { waitForMove } from "../volume/wait-for-move.js";
 
@@ -60,7 +62,7 @@ export async function drainWithVolumes(
   });
   const warnings = [...staying].map(
     ([volume, refusal]) =>
-      `${refusal}; the data of two replicas would then be on one node and could be lost together, so the volume stays on node ${name}; the task that uses the volume cannot run until ${name} is active again; to move the volume anyway, run "tsctl volume move ${volume} --to NODE"`,
+      `${withPlainWords(refusal)}; the data of two replicas would then be on one node and could be lost together, so the volume stays on node ${name}; the task that uses the volume cannot run until ${name} is active again; to move the volume anyway, run "tsctl volume move ${volume} --to NODE"`,
   );
   printWarnings(invocation.terminal, warnings);
 }

@@ -81,7 +81,7 @@ export async function beginDeployment(given: Invocation, folder?: string): Promi
   const settings = readSettings(invocation);
   const rollsBack = flags.isSet("--rollback-on-failure");
   if (rollsBack && settings.detach) {
-    throw new UsageError("--rollback-on-failure: cannot be combined with --detach");
+    throw new UsageError("--rollback-on-failure cannot be combined with --detach");
   }
   if (flags.isSet("--keep-images"))
     flags.refuse(

@@ -16,7 +16,7 @@ import { checkConflicts } from "../../stacks/deploy/preconditions.js";
 import { CommandError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Invocation } from "../invocation.js";
-import { withPortAdvice } from "../mistake-advice.js";
+import { withPlainWords, withPortAdvice } from "../mistake-advice.js";
 import { printMessage } from "../render/message.js";
 import { dataApartFromDevices } from "./data-and-devices.js";
 import { lostNodeObstacles } from "./lost-nodes.js";
@@ -57,6 +57,6 @@ export async function refuseObstacles(
   }
   if (found.length === 0) return plan;
   if (found.length === 1) throw new Refusal(found);
-  for (const text of found) printMessage(terminal, withPortAdvice(text));
+  for (const text of found) printMessage(terminal, withPortAdvice(withPlainWords(text)));
   throw new CommandError(`nothing was changed, because of the ${found.length} obstacles above`);
 }

@@ -73,7 +73,7 @@ const ps: Action = async (invocation) => {
   const filters = [...flags.texts("--filter"), ...wanted];
   const fits = readFilters(filters, FILTERS);
   if (flags.isSet("--services") && (flags.isSet("--quiet") || settings.template || settings.format === "json"))
-    throw new UsageError("--services: cannot be combined with --quiet or --format");
+    throw new UsageError("--services cannot be combined with --quiet or --format");
   const { stack, connection, services, named } = await openProject(invocation, 'use "tsctl task ls" for all tasks');
   const listed = named.length > 0 ? named : services.filter(({ isActive }) => isActive || !flags.has("--no-orphans"));
   const byId = new Map(listed.flatMap((one) => (one.live ? [[one.live.id, { ...one, live: one.live }]] : [])));

@@ -175,7 +175,7 @@ async function rollOut(
   const restore = onInterrupt(() => interrupt.abort());
   const left = () => {
     const names = plan.services.filter(({ name, spec }) => spec && !display.changes.some((one) => one.name === name));
-    return names.length > 0 ? `; not ${verb}ed: ${names.map(({ key }) => key).join(", ")}` : "";
+    return names.length > 0 ? `; these services were not ${verb}ed: ${names.map(({ key }) => key).join(", ")}` : "";
   };
   let dueMs = 0;
   const round = async (): Promise<true | undefined> => {

@@ -52,8 +52,9 @@ export function parseRatio(text: string, flag: string): number {
 export function oneOf<const T extends string>(...choices: readonly T[]): (text: string, flag: string) => T {
   return (text, flag) => {
     const choice = choices.find((one) => one === text);
-    if (choice === undefined) throw new UsageError(`${flag}: "${text}" is not one of ${choices.join(", ")}`);
-    return choice;
+    if (choice !== undefined) return choice;
+    const fault = choices.length === 1 ? "is not supported; the only supported value is" : "is not one of";
+    throw new UsageError(`${flag}: "${text}" ${fault} ${choices.join(", ")}`);
   };
 }
 

@@ -49,7 +49,8 @@ export function onlyVolume<Volume extends LocatedVolume>(
   const [first, ...others] = volumes;
   const unknown = problems.length > 0 ? ` (${problems.slice(0, MAX_NAMED).join("; ")})` : "";
   if (!first) {
-    const text = `no such volume: ${name}${unknown}`;
+    const doubt = unknown && `; the volume may be on a node that could not be asked${unknown}`;
+    const text = `no such volume: ${name}${doubt}`;
     throw unknown === "" ? new NoSuchVolumeError(text) : new CommandError(text);
   }
   if (others.length > 0) {

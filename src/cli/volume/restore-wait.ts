@@ -24,7 +24,7 @@ export function restoreText({ snapshot, volume, nodeName }: VolumeRestore): stri
 
 /** Says how a restore that goes on is watched and ended. */
 export function restoreCommands({ volume }: VolumeRestore): string {
-  return `see "tsctl volume ls", or cancel it with "tsctl backup restore ${volume} --cancel"`;
+  return `to see its state, run "tsctl volume ls"; to cancel it, run "tsctl backup restore ${volume} --cancel"`;
 }
 
 /** Says what has become of the previous data, and how it is removed or used again. */

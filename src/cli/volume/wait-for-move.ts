@@ -26,7 +26,7 @@ export function moveText(move: VolumeMove): string {
 
 /** Says how a move that goes on is watched and ended. */
 export function moveCommands({ volumes }: VolumeMove): string {
-  return `see "tsctl volume ls", or cancel it with "tsctl volume move ${volumes[0]?.name} --cancel"`;
+  return `to see its state, run "tsctl volume ls"; to cancel it, run "tsctl volume move ${volumes[0]?.name} --cancel"`;
 }
 
 /**

@@ -41,7 +41,10 @@ const why: Action = async (invocation) => {
     const problems = [...findProblems(snapshot, nowMs), ...ofCalls];
     if (isJson) {
       printJson(invocation, problems.map(problemJson));
-      const gaps = gapsOf(snapshot, nowMs).map(({ source, reason }) => `${source} not checked: ${reason}`);
+      const gaps = gapsOf(snapshot, nowMs).map(
+        ({ source, reason }) =>
+          `the list of problems may be incomplete, because the ${source} could not be fully checked; ${reason}`,
+      );
       printWarnings(terminal, gaps);
     } else {
       const logs = await endedTaskLogs(connection, snapshot, problems, settings.waitTimeoutMs);

@@ -43,7 +43,8 @@ export async function chooseManager<Host>(choice: Choice<Host>): Promise<Reached
     const problem = hosts.length > 1 ? await choice.problemOf(session, timeoutMs) : "";
     if (problem === "") {
       withoutLeader?.session.close();
-      for (const line of problems) choice.onSkip?.(`using ${choice.nameOf(host)} instead of ${line}`);
+      for (const line of problems)
+        choice.onSkip?.(`using the manager ${choice.nameOf(host)}, after a failed attempt at ${line}`);
       return { host, session };
     }
     problems.push(`${choice.nameOf(host)}: ${problem}`);

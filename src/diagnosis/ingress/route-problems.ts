@@ -176,7 +176,8 @@ function inactiveCause(
   const running = slots.flatMap(({ state, tasks }) => (state === "running" ? tasks.slice(0, 1) : []));
   if (running.length === 0) {
     const isScalable = service.spec?.mode?.$case === "replicated" && slots.length === 0;
-    return { cause: summary, command: isScalable ? scaleService(name, 1) : tsctl("service ps", name) };
+    const cause = summary.replace(/^it /, "the service ");
+    return { cause, command: isScalable ? scaleService(name, 1) : tsctl("service ps", name) };
   }
   // The leader's count may be a moment older than the tasks, and an update a moment away.
   if (running.some(taskTarget) || nowMs - timestampMs(service.meta?.updatedAt) < UPDATE_GRACE_MS) return undefined;

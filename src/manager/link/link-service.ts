@@ -180,7 +180,7 @@ export class LinkService {
   /** Asks a node's agent what its kernel holds. @throws Error when the agent is not linked, or does not answer in time */
   async observe(nodeId: string, request: ObserveRequest, timeoutMs: number): Promise<ObserveResult> {
     const link = this.#links.get(nodeId);
-    if (!link) throw new Error("the node's agent is not connected");
+    if (!link) throw new Error("the node's tswarmd is not connected to the leading manager");
     const answer = await this.#ask(link, timeoutMs, (requestId) => ({
       $case: "observe",
       value: { ...request, requestId },

@@ -13,6 +13,8 @@ import {
 } from "./http-settings.js";
 import { PATH_MATCHES } from "./route-paths.js";
 
+const PATH_MATCH = oneOf(...PATH_MATCHES);
+
 export const HTTP_LABEL_PREFIX = "tswarm.http.";
 /** A name and a key follow it. */
 export const NAMED_ROUTE_PREFIX = "tswarm.http.routes.";
@@ -38,7 +40,10 @@ export const HTTP_LABELS: readonly Label[] = [
   label("host", "the hosts that are routed to it", "names and wildcards, separated by commas"),
   label("port", "the port on which its tasks listen", numberFrom(1, 65_535)),
   label("path", "the paths that are routed to it; by default /", "prefixes, separated by commas"),
-  label("path-match", "how these paths match; by default segments", oneOf(...PATH_MATCHES)),
+  label("path-match", "how these paths match; by default segments", {
+    ...PATH_MATCH,
+    form: `one of the values ${PATH_MATCH.form}`,
+  }),
   label("protocol", "what its tasks speak: h2c for gRPC; by default http", oneOf("http", "h2c", "https")),
   label(
     "weight",

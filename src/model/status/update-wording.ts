@@ -6,7 +6,9 @@ import type { Edits } from "./sentence-table.js";
 import {
   type Blocker,
   NO_CONNECTIONS,
+  notesAbout,
   notesText,
+  type RollbackNotes,
   type UpdateCause,
   type UpdateFailure,
   type UpdateReport,
@@ -87,7 +89,7 @@ export function causeClauses(cause: UpdateCause, findTask: FindTask, quote: Quot
     case "deadline":
       return [
         ...blockerClauses(cause.blocker, findTask, quote),
-        `the update has made no progress for ${cause.deadline}`,
+        `the update counts as failed, because it made no progress for ${cause.deadline}`,
       ];
     case "not-handed-over":
       return [`task ${cause.member} has not handed over, and keeps running: ${quote(cause.quote)}`];
@@ -123,6 +125,12 @@ function blockerClauses(blocker: Blocker, findTask: FindTask, quote: Quote): rea
     default:
       return [quote(blocker.quote)];
   }
+}
+
+/** Says what the rollback of a service keeps or loses, or why there is none; undefined for a plain rollback. */
+export function rollbackNote(name: string, { kept, ...others }: RollbackNotes): string | undefined {
+  const ofKept = kept && `service ${name} keeps the update's ${kept}, so that the rollback does not open access again`;
+  return [ofKept, notesAbout(`service ${name}`, others)].filter(Boolean).join("; ") || undefined;
 }
 
 export function failedTaskText(task: ShownTask | undefined): string {

@@ -257,7 +257,8 @@ export class Evaluation {
     if (isStruct(value)) {
       if (Object.hasOwn(value, name)) return value[name];
       const names = Object.keys(value).map((one) => `.${one}`);
-      return this.#fail(`unknown field ${operandText(operand)}: ${owner} has ${names.join(", ")}`, operand, true);
+      const fields = owner === "." ? "the available fields" : `the fields of ${owner}`;
+      return this.#fail(`unknown field ${operandText(operand)}: ${fields} are ${names.join(", ")}`, operand, true);
     }
     const isCertain = value !== null && value !== undefined;
     return this.#fail(`unknown field ${operandText(operand)}: ${owner} is ${kindOf(value)}`, operand, isCertain);

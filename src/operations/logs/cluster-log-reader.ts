@@ -131,7 +131,7 @@ export class ClusterLogReader {
     let left = reasons;
     for (const warning of this.#warnings) left = left.replace(warning, "");
     left = left.replace(/^[,\s]+|[,\s]+$/g, "").replace(/(, )+/g, ", ");
-    if (left !== "") this.#warn(left);
+    if (left !== "") for (const reason of left.split(/, (?=(?:node|task) )/)) this.#warn(reason);
     return true;
   }
 

@@ -30,12 +30,14 @@ export class ComposeWarnings {
   /** Returns all warnings; keys without effect share one. */
   warnings(): string[] {
     const unset = [...this.unset];
-    const ignored = [...this.#ignored].map(([key, owners]) => `${key} (${shortList([...new Set(owners)])})`);
+    const ignored = [...this.#ignored].map(([key, owners]) => `${key} (in ${shortList([...new Set(owners)])})`);
     return [
       ...(unset.length === 0
         ? []
         : [`these variables are not set and default to an empty string: ${shortList(unset)}`]),
-      ...(ignored.length === 0 ? [] : [`these keys have no effect in a cluster: ${ignored.join(", ")}`]),
+      ...(ignored.length === 0
+        ? []
+        : [`these keys of the Compose file have no effect in a cluster: ${ignored.join(", ")}`]),
       ...this.#lines,
     ];
   }

@@ -146,7 +146,7 @@ test("missing logs cause one warning, and a failure only when no line was read",
   t.is(nothing.status, 1);
   t.regex(
     nothing.stderr,
-    /^tsctl: warning: node host2 is down: .* has not been scheduled\n$/,
+    /^tsctl: warning: node host2 is down: .* are missing\ntsctl: warning: task x has not been scheduled\n$/,
     "a manager without notices",
   );
 });

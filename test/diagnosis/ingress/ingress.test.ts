@@ -61,7 +61,7 @@ const ONE_PROBLEM: Readonly<Record<string, readonly [ClusterObjects, RegExp]>> =
     serving([routed("web", { fallback: "page" }, 0)], {
       rules: { web: { fallback: { serviceId: "page", port: 80 } } },
     }),
-    /^error web \| no task takes the requests for shop.example.com \| it is scaled to 0 \|/,
+    /^error web \| no task takes the requests for shop.example.com \| the service is scaled to 0 \|/,
   ],
   "a name that points elsewhere": [
     having(certificate(undefined, { problem: ELSEWHERE, nextAttempt: ago(-300) })),
@@ -87,7 +87,7 @@ const ONE_PROBLEM: Readonly<Record<string, readonly [ClusterObjects, RegExp]>> =
   ],
   "a routed service that is scaled to 0": [
     serving([routed("web", {}, 0)]),
-    /^error web \| no task takes the requests for shop.example.com \| it is scaled to 0 \| tsctl service scale web=1$/,
+    /^error web \| no task takes the requests for shop.example.com \| the service is scaled to 0 \| tsctl service scale web=1$/,
   ],
   "a route whose weights are all 0": [
     serving([routed("blue", { weight: "0" }), routed("green", { weight: "0" })]),

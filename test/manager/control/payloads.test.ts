@@ -74,7 +74,7 @@ test("templates that would fail in a task are refused, where they are made or wh
     const spec = configSpec(name, { data: Buffer.from(text), templating: { name: "golang" } });
     return cluster.call(ControlService.createConfig, { spec });
   };
-  const typo = "invalid template: config c, line 2: unknown field .Task.Id: .Task has .ID, .Name, .Slot";
+  const typo = "invalid template: config c, line 2: unknown field .Task.Id: the fields of .Task are .ID, .Name, .Slot";
   await refusedAs(t, make("c", "\n{{.Task.Id}}"), status.INVALID_ARGUMENT, typo);
   const { config } = await make("site", '{{secret "password"}} {{.Service.Labels.tier}}');
   const configs = [{ configId: config!.id, configName: "site", target: file("site") }];
@@ -83,7 +83,7 @@ test("templates that would fail in a task are refused, where they are made or wh
   await refusedAs(t, create({ configs }), status.INVALID_ARGUMENT, missing);
   const secrets = [await makeSecret(cluster, "password")];
   await refusedAs(t, create({ configs, secrets }), status.INVALID_ARGUMENT, /\.Service\.Labels has no key tier/);
-  const typed = "invalid template: hostname: unknown field .Slot: . has .Service, .Node, .Task";
+  const typed = "invalid template: hostname: unknown field .Slot: the available fields are .Service, .Node, .Task";
   await refusedAs(t, create({ hostname: "{{.Slot}}" }), status.INVALID_ARGUMENT, typed);
   const labelled = processService("web", 0, { annotations: { name: "web", labels: { tier: "front" } } });
   await t.notThrowsAsync(cluster.createService(withProcess(labelled, { configs, secrets, env: ["N={{.Task.Slot}}"] })));

@@ -45,7 +45,7 @@ for (const driver of ["the leader", "tsctl"]) {
     const { stderr } = await run(deploy(migrating("2", "bad"), "--rollback-on-failure"), 1);
     t.regex(
       stderr,
-      /was rolled back\n.*The service shop_migrate stays as it is, since migrations are not undone\.\n {2}Release 1 runs in web\.\n {2}Release 2 runs in migrate\.\n/s,
+      /was rolled back\n.*The service shop_migrate is not rolled back, .* migrations are not undone\.\n {2}The service web runs release 1\.\n {2}The service migrate runs release 2\.\n/s,
     );
     t.deepEqual(images(), ["migrate:2", "web:1"]);
     await run(deploy(migrating("2", "2")));
@@ -69,7 +69,7 @@ for (const driver of ["the leader", "tsctl"]) {
     t.teardown(() => clearInterval(ticks));
     t.regex(
       (await failed).stderr,
-      /answers 503.*could not be rolled back\.\n.* shop_web .* may be migrating its data/s,
+      /answers 503.*What stopped the automatic rollback: .* shop_web .* may be migrating its data/s,
     );
     t.deepEqual(shop.images(), ["web:slow"]);
   });

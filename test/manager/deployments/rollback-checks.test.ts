@@ -83,7 +83,7 @@ test("an undo that has paused is a failure, and nothing says that it was rolled 
   const { stderr } = await run(deploy(web("bad"), "--rollback-on-failure"), 1);
   t.regex(
     stderr,
-    /The stack could not be rolled back\.\n {2}The rollback of service shop_web is paused\.\n.*tsctl why shop/s,
+    /What stopped the automatic rollback: the rollback of service shop_web is paused\.\n.*tsctl why shop/s,
   );
   t.deepEqual(states(), ["SUCCEEDED", "FAILED"]);
   const why = (await run("why --timeout 60s shop")).stdout.replace(/\s+/g, " ");

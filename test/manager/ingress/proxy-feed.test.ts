@@ -175,7 +175,7 @@ test("each node that does not serve has a problem that says why", async (t) => {
       "h2 false HAProxy is not installed",
       "h3 false the node has not confirmed the latest routes and certificates for 15 s or more",
       "h4 false the node is down, and gets no changes to routes or certificates",
-      "h5 false the node's agent is not connected, and gets no changes to routes or certificates",
+      "h5 false the node's tswarmd is not connected to the leading manager, and gets no changes to routes or certificates",
       "h6 false the node runs Docker",
       "h7 false the node runs an earlier release of tswarm",
     ],

@@ -220,7 +220,7 @@ test("the inspector returns each node's kernel state, or the reason why it is mi
       ["host1", "", "ipvs"],
       ["host2", "no permission", ""],
       ["host3", "no response within 5000 ms", undefined],
-      ["host4", "the node's agent is not connected", undefined],
+      ["host4", "the node's tswarmd is not connected to the leading manager", undefined],
     ],
   );
   t.is(nodes[0]?.result?.items[0]?.key, "vxlan0");

@@ -9,7 +9,7 @@ const PAUSED = "the update of service web is paused";
 const FAILURES: readonly (readonly [stored: string, shown: string])[] = [
   [
     `${PAUSED}: update paused after no progress for 10s: task abc fails its route check: it answers 500 at http://a.test/`,
-    `${PAUSED}; the task web.2 answers 500 at http://a.test/; the update has made no progress for 10s`,
+    `${PAUSED}; the task web.2 answers 500 at http://a.test/; the update counts as failed, because it made no progress for 10s`,
   ],
   [
     `${PAUSED}: update paused due to failure or early termination of task abc; there is no previous spec to roll back to`,

@@ -79,9 +79,9 @@ test("a task without templates is returned unchanged", (t) => {
 for (const [spec, message] of [
   [
     { env: ["A=1", "B={{.Task.Slots}}"] },
-    "environment variable B: unknown field .Task.Slots: .Task has .ID, .Name, .Slot",
+    "environment variable B: unknown field .Task.Slots: the fields of .Task are .ID, .Name, .Slot",
   ],
-  [{ hostname: "{{.Nmae}}" }, "hostname: unknown field .Nmae: . has .Service, .Node, .Task"],
+  [{ hostname: "{{.Nmae}}" }, "hostname: unknown field .Nmae: the available fields are .Service, .Node, .Task"],
   [{ hostname: '{{if eq .Task.Slot "2"}}{{.Nmae}}{{end}}' }, /^hostname: unknown field \.Nmae/],
   [{ hostname: "{{.Service.Labels.teir}}" }, /^hostname: \.Service\.Labels has no key teir/],
   [{ mounts: [{ target: "/data", source: "{{.Slot}}" }] }, /^source of mount \/data: unknown field \.Slot/],

@@ -84,8 +84,8 @@ scenario("the new image of a database stays, and the broken service goes back", 
   const up = await shop.up(withDatabase(only({ ...BUILT, depends_on: ["db"] }), "1", "db2"));
   t.like(up, { status: 1, answer: 200, runs: { web: "v1", db: "db2" } });
   t.false(up.started.includes("db db1"));
-  t.regex(up.output, /Release 1 runs in web\./);
-  t.regex(up.output, /Release 2 runs in db\./);
+  t.regex(up.output, /The service web runs release 1\./);
+  t.regex(up.output, /The service db runs release 2\./);
 });
 
 scenario("a new image that has never started goes back, although its service writes to a volume", async (t, shop) => {
@@ -173,7 +173,7 @@ for (const [command, flags] of [
     const afterFailure = outcome.output.slice(outcome.output.indexOf("500"));
     t.regex(afterFailure, /db_password/);
     t.regex(afterFailure, /API_TOKEN/);
-    t.regex(afterFailure, /loses the new variable DEBUG/);
+    t.regex(afterFailure, /removes the newly added environment variable DEBUG/);
     t.notRegex(outcome.output, /token-v|password-v/);
   });
 }

@@ -11,7 +11,9 @@ interface Claim {
 
 /** A deployment that is refused has changed nothing, and need not say more. */
 const WRITE = /^service \S+ (created|updated)/m;
-const NO_RELEASE = /version of no release/;
+const NO_RELEASE = /version that belongs to no release/;
+const RELEASE_LINE =
+  /^ +(?:All services|The services? (.+?)) (?:runs?|(?:is|are) left at the failed|has the settings of) (.*\brelease.*)\.$/;
 
 export const reportRule: RuleMaker = (journal, broken) => {
   const { inspector, running } = journal;
@@ -48,13 +50,9 @@ export const reportRule: RuleMaker = (journal, broken) => {
 };
 
 function claimOf(output: string, service: string): Claim | undefined {
-  const own = new RegExp(
-    `^ +(?:All services (?:run|are left at the failed)|${service} runs|${service} has no running task, and is at) (.+)\\.$`,
-  );
   for (const line of output.slice(output.lastIndexOf("\ntsctl: ")).split("\n")) {
-    const [, ofGroup, names] = /^ +(.+) runs in (.+)\.$/.exec(line) ?? [];
-    const text = names?.split(", ").includes(service) ? ofGroup : own.exec(line)?.[1];
-    if (!text) continue;
+    const [, names, text] = RELEASE_LINE.exec(line) ?? [];
+    if (!text || (names !== undefined && !names.split(", ").includes(service))) continue;
     const releases = text.match(/\d+/g)?.map(Number) ?? [];
     return { releases, hasOther: NO_RELEASE.test(text), isDown: line.includes("no running task") };
   }

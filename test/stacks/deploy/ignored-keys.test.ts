@@ -29,7 +29,7 @@ const MODES: readonly (readonly [keys: string, networks: string, ports: number, 
   ["network_mode: host, networks: [node], ports: [{ target: 80, mode: host }]", "host", 1, /^$/],
   ["network_mode: none, networks: []", "shop_web-none", 0, /^$/],
   ["network_mode: bridge, ports: ['80:80']", "shop_default", 1, /no effect in a cluster: network_mode: bridge/],
-  ["network_mode: '', shm_size: '', runtime: nvidia", "shop_default", 0, /in a cluster: runtime \(web\)$/],
+  ["network_mode: '', shm_size: '', runtime: nvidia", "shop_default", 0, /in a cluster: runtime \(in web\)$/],
   ["shm_size: 1g, tmpfs: /dev/shm", "shop_default", 0, /shm_size beside a mount at \/dev\/shm/],
 ];
 

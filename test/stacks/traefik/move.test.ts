@@ -69,7 +69,10 @@ test("what is not converted fails the command, and cannot be deployed", async (t
   t.is(status, 1);
   t.regex(stderr, /^not converted: service web: router web stays closed: the middleware auth was not found\n/);
   const labels = stdout.match(/tswarm\..*/g) ?? [];
-  t.regex(oneLine((await deploy([...ROUTER, ...labels])).stderr), /nothing was changed: .*no policy unconverted-auth/);
+  t.regex(
+    oneLine((await deploy([...ROUTER, ...labels])).stderr),
+    /nothing was changed: .*policy unconverted-auth does not exist; "tsctl ingress convert" wrote this name/,
+  );
   t.regex(
     (await deploy([...ROUTER, ...labels.slice(0, -1)])).stderr,
     new RegExp(`warning: service shop_web: ${WARNING}`),

@@ -37,7 +37,10 @@ export function shownStartFailure(message: string): string {
   return message
     .replace(/^(service \S+ failed to start): /, "$1; ")
     .replace(/\b(task (\S+) failed \d+ times): (?:\2: )?/, "$1; the last error was: ")
-    .replace(/\b(task \S+ ended) \((?:task: )?(.*)\) and is not restarted: /, "$1: $2; it is not restarted, because ");
+    .replace(/\b(task \S+ ended) \((?:task: )?(.*)\) and is not restarted: /, (_, ended: string, error: string) => {
+      const how = /^no (?:reason|error message)$/.test(error) ? "without an error message" : `with an error: ${error}`;
+      return `${ended} ${how}; the task is not restarted, because `;
+    });
 }
 
 /** Says why an update has failed, and what keeps it from being rolled back. */

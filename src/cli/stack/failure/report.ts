@@ -5,7 +5,9 @@ import { groupBy } from "../../../async/get-or-add.js";
 import { FORBIDDEN } from "../../../model/ingress/check-results.js";
 import { routeLabel } from "../../../model/ingress/http-routes.js";
 import { lastWorking } from "../../../model/stacks/releases.js";
-import { capital, firstFew } from "../../../model/text/format.js";
+import { NO_CONNECTIONS } from "../../../model/status/update-report.js";
+import { withArticle } from "../../../model/status/update-wording.js";
+import { firstFew } from "../../../model/text/format.js";
 import { clausesOf } from "../../../model/text/message-parts.js";
 import { DetailedError } from "../../failure.js";
 import { failureSentence, logLines, shownFailure } from "../../service/progress/failure-text.js";
@@ -29,7 +31,7 @@ export function failureError(failed: FailedDeployment): DetailedError {
   const { stack, state, undoFailure, undoNotes } = deployment;
   const log = logLines(cause.place, cause.log);
   const outcome = [
-    ...(undoFailure ? ["the stack could not be rolled back", ...clausesOf(shownFailure(undoFailure))] : []),
+    ...(undoFailure ? [`what stopped the automatic rollback: ${withArticle(shownFailure(undoFailure))}`] : []),
     ...(state === State.ROLLED_BACK ? undoNotes : []),
     ...notes,
   ];
@@ -61,7 +63,12 @@ function causeLines({ state }: Deployment, cause: FailureCause): readonly string
     const isLostPage = status === FORBIDDEN || status === 404;
     return [
       `task ${place} ${task.reason}`,
-      ...(route.wasBroken ? ["this route did not work before the release either"] : []),
+      ...(task.reason.includes(NO_CONNECTIONS)
+        ? [
+            `the routed port is the one to which the proxy sends requests, and the label ${routeLabel(name, "port")} sets it`,
+          ]
+        : []),
+      ...(route.wasBroken ? ["this route did not work before the release either, so the cause may be older"] : []),
       ...(isLostPage
         ? [`if that answer is intended, set the label ${routeLabel(name, "check")} to another path, or to none`]
         : []),
@@ -80,23 +87,23 @@ export function runningLines(
   const nameOf = ({ service }: RunningReleases_Entry): string => service.replace(`${stack}_`, "");
   const isPlain = ({ numbers, isDown }: RunningReleases_Entry): boolean => numbers.length === 1 && !isDown;
   const byRelease = [...groupBy(entries.filter(isPlain), ({ numbers }) => numbers[0]!)].sort(([a], [b]) => a - b);
-  if (byRelease.length === 1 && entries.every(isPlain)) {
-    const [number] = byRelease[0]!;
-    // A job that has failed, or a server that nobody can reach, does not count as down.
-    return [
-      `All services ${failed && number === failed ? "are left at the failed" : "run"} ${releasesText([number])}.`,
-    ];
-  }
+  // A job that has failed, or a server that nobody can reach, does not count as down.
+  const stateText = (number: number, isOne: boolean): string => {
+    const verb = failed && number === failed ? `${isOne ? "is" : "are"} left at the failed` : isOne ? "runs" : "run";
+    return `${verb} ${releasesText([number])}`;
+  };
+  if (byRelease.length === 1 && entries.every(isPlain)) return [`All services ${stateText(byRelease[0]![0], false)}.`];
   return [
-    ...byRelease.map(
-      ([number, alike]) =>
-        `${capital(releasesText([number]))} runs in ${firstFew(alike.map(nameOf).sort(), MAX_NAMED_SERVICES)}.`,
-    ),
+    ...byRelease.map(([number, alike]) => {
+      const names = firstFew(alike.map(nameOf).sort(), MAX_NAMED_SERVICES);
+      return `The service${alike.length > 1 ? "s" : ""} ${names} ${stateText(number, alike.length === 1)}.`;
+    }),
     ...entries
       .filter((one) => !isPlain(one))
-      .map(
-        (one) =>
-          `${nameOf(one)} ${one.isDown ? "has no running task, and is at" : "runs"} ${releasesText(one.numbers)}.`,
+      .map((one) =>
+        one.isDown
+          ? `The service ${nameOf(one)} has the settings of ${releasesText(one.numbers)}, but no running task.`
+          : `The service ${nameOf(one)} runs a mix of ${releasesText(one.numbers)}.`,
       ),
   ];
 }
@@ -104,7 +111,9 @@ export function runningLines(
 function releasesText(numbers: readonly number[]): string {
   const known = numbers.filter((number) => number > 0);
   const ofReleases = known.length > 0 ? [`release${known.length > 1 ? "s" : ""} ${known.join(" and ")}`] : [];
-  return [...ofReleases, ...(known.length < numbers.length ? ["a version of no release"] : [])].join(" and ");
+  return [...ofReleases, ...(known.length < numbers.length ? ["a version that belongs to no release"] : [])].join(
+    " and ",
+  );
 }
 
 /** COMPAT(0.6.0): its leader does not tell which release a task belongs to. */

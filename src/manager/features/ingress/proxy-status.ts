@@ -89,7 +89,8 @@ function unknownRules(node: Node, routes: readonly ProxyRoute[]): string {
 
 function linkProblem(node: Node, progress: Progress | undefined, nowMs: number): string {
   const logs = `see the log of tswarmd on ${hostnameOf(node)}`;
-  if (!progress) return `the node's agent is not connected, and gets no changes to routes or certificates; ${logs}`;
+  if (!progress)
+    return `the node's tswarmd is not connected to the leading manager, and gets no changes to routes or certificates; ${logs}`;
   if (progress.problem !== "") return progress.problem;
   const isLate = nowMs - (progress.owesSinceMs ?? nowMs) >= CONFIRM_TIMEOUT_MS;
   return isLate

@@ -22,6 +22,7 @@ import {
   routeLabel,
   serviceRouting,
 } from "../../../model/ingress/http-routes.js";
+import { matchOf } from "../../../model/ingress/route-paths.js";
 import { stackOf } from "../../../model/labels/stack-labels.js";
 import { nodeLocalDriver } from "../../../model/network/node-local-networks.js";
 import { isJob, serviceNetworks } from "../../../model/service-spec.js";
@@ -128,8 +129,10 @@ function checkClaims(routing: HttpRouting, before: HttpRouting | undefined, riva
         ([name, other]) => clashes(wanted.get(name), other) && !clashes(known.get(name), other),
       ) ?? [];
     if (route === undefined) continue;
+    const match = matchOf(route);
     throw invalidArgument(
       `route ${route} is already in use by service ${serviceName(service)}; ` +
+        (match === "segments" ? "" : `the ${route.at(-1)} after the path stands for path-match=${match}; `) +
         `remove the route from that service, or set ${HTTP_WEIGHT_LABEL} on both services to share the route`,
     );
   }

@@ -94,7 +94,10 @@ export function restorableRelease(read: StoreReader, stack: string, number: numb
     throw notFound(`the stack ${stack} has no ${what}; to list its releases, run "tsctl stack history ${stack}"`);
   }
   const obstacle = obstacleOf(read, release, releases, name);
-  if (obstacle) throw failedPrecondition(`release ${wanted} of ${stack} cannot be restored: ${obstacle}`);
+  if (obstacle)
+    throw failedPrecondition(
+      `release ${wanted} of ${stack} cannot be restored: ${obstacle}; to list the other releases, run "tsctl stack history ${stack}"`,
+    );
   return release;
 }
 
@@ -105,7 +108,7 @@ export function obstacleOf(
   releases: readonly Release[],
   only?: string,
 ): string | undefined {
-  if (!isGood(release)) return "its deployment did not succeed";
+  if (!isGood(release)) return "the deployment of that release did not succeed";
   if (!keptReleases(releases).includes(release)) return `only the last ${KEPT_RELEASES} releases are kept`;
   for (const { name, id, revision } of release.services) {
     if (only !== undefined && name !== only) continue;
