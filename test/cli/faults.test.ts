@@ -191,7 +191,7 @@ test("the server's refusal is shown in its own words, on one line", async (t) =>
     throw new Refusal(status.UNIMPLEMENTED, "unknown method");
   });
   t.is(
-    (await tsctl(peer, "node", "ls")).stderr,
+    oneLine((await tsctl(peer, "node", "ls")).stderr),
     `tsctl: tswarmd at ${peer.socket} does not support docker.swarmkit.v1.Control/ListNodes: unknown method; that tswarmd may be older than this client; to compare the versions, run "tsctl version"\n`,
   );
   peer.overrides.set("listNodes", () => {

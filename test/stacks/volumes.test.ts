@@ -21,7 +21,7 @@ test("settings of volumes that have no effect are warned of", (t) => {
   t.regex(warnings('volumes: ["data:/data:readonly"]'), /the mount option readonly \(in db\)/);
   t.regex(
     warnings('volumes: ["data:/data"]', "{ external: true, labels: [a=b] }"),
-    /labels of an external volume \(data\)/,
+    /labels of an external volume \(in data\)/,
   );
   t.regex(
     warnings("volumes: [{ source: data, target: /data, tmpfs: { size: 1 } }]"),

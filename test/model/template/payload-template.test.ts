@@ -63,7 +63,7 @@ test("a payload without templating is unchanged, whether text or binary", (t) =>
 for (const [config, reason, isAlways] of [
   [
     site("a\nb {{.Service.Nmae}}"),
-    /^site, line 2: unknown field \.Service\.Nmae: \.Service has \.ID, \.Name, \.Labels$/,
+    /^site, line 2: unknown field \.Service\.Nmae: the fields of \.Service are \.ID, \.Name, \.Labels$/,
     true,
   ],
   [site("{{if .Name}}"), /^site, line 1: /, true],

@@ -102,7 +102,7 @@ for (const [title, cases] of Object.entries(FILLED)) {
 
 const REFUSED: readonly (readonly [string, RegExp])[] = [
   ["{{.Nope}}", /^unknown field \.Nope: the available fields are \.Name, \.Endpoints, /],
-  ["{{.Storage.Nope}}", /^unknown field \.Storage\.Nope: \.Storage has \.MetadataPath, \.TLSPath$/],
+  ["{{.Storage.Nope}}", /^unknown field \.Storage\.Nope: the fields of \.Storage are \.MetadataPath, \.TLSPath$/],
   ["{{.Name.Foo}}", /^unknown field \.Name\.Foo: \.Name is a string$/],
   ["{{.Storage.constructor}}", /^unknown field/],
   [
