@@ -21,7 +21,7 @@ import { skipWithout } from "../skip-without.js";
 import { PROJECT, sourceText } from "../sources.js";
 import { lineOf } from "./setup/hosts.js";
 
-const OWN = "0.7.0+20280101000000.aaaaaaaaaaaa";
+const OWN = "0.8.0+20280101000000.aaaaaaaaaaaa";
 const RELEASES = [
   ["0.1.0", "b1ce8b26"],
   ["0.2.0", "87e7ad40"],
@@ -55,7 +55,7 @@ test("each release of the changelog is compared with its commit, or is this tree
 
 test("an unknown version gets no feature that it may lack", (t) => {
   t.deepEqual(featuresOf("0.3.9", OWN), featuresOf("0.3.0", OWN));
-  t.deepEqual(featuresOf("0.7.0+20270101000000.bbbbbbbbbbbb", OWN), featuresOf("0.6.0", OWN));
+  t.deepEqual(featuresOf("0.8.0+20270101000000.bbbbbbbbbbbb", OWN), featuresOf("0.7.0", OWN));
   for (const version of ["", "0.0.9", "0.4.0~rc1", "next"]) t.deepEqual(featuresOf(version, OWN), [], version);
   t.deepEqual(featuresOf(OWN, OWN), [...FEATURES]);
 });

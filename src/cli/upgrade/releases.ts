@@ -62,6 +62,16 @@ const ADDED: Readonly<Record<string, readonly Feature[]>> = {
     "route-fallbacks",
   ],
   "0.6.0": ["file-owners", "kept-hostnames", "route-checks", "same-node", "allow-lists", "allow-list-labels"],
+  "0.7.0": [
+    "project-defaults",
+    "hostless-checks",
+    "refused-gateways",
+    "shared-addresses",
+    "recovery-holds",
+    "team-notifications",
+    "allow-list-names",
+    "project-variables",
+  ],
 };
 
 /**
