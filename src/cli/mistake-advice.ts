@@ -35,6 +35,10 @@ const PLAIN_WORDS: readonly (readonly [RegExp, string])[] = [
     'the ingress policy $1 does not exist; "tsctl ingress convert" wrote this name in place of a Traefik setting that it could not convert; to create a policy that replaces the setting, run ',
   ],
   [/there is no policy (\S+): create it with /g, "the ingress policy $1 does not exist; to create the policy, run "],
+  [
+    /is in use by the following services?: (ingress policy [^\s,;]+(?:, ingress policy [^\s,;]+)*)$/g,
+    'is in use by $1, in the setting basic-auth; to list the policies, run "tsctl ingress policy ls"',
+  ],
   [/would share a node with another member of its service/g, "would share a node with another replica of its service"],
   [
     /(?:ContainerSpec: )?(sysctl "[^"]+" is not in a separate kernel namespace)/g,

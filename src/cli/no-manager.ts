@@ -23,7 +23,9 @@ export function noManagerError(info: NodeInfoResponse): CommandError {
     case LocalNodeState.NODE_LOCKED:
       return new CommandError(LOCKED);
     case LocalNodeState.NODE_ERROR:
-      return new CommandError(`this node has failed${info.error && `: ${info.error}`}; ${SEE_LOG}`);
+      return new CommandError(
+        `the command cannot run, because this node is in an error state${info.error && `; tswarmd reports: ${info.error}`}; ${SEE_LOG}`,
+      );
     case LocalNodeState.NODE_PENDING:
       return new CommandError(
         `this node is not ready: ${info.error || "it is still joining the cluster, or still starting as a manager"}; try again`,

@@ -62,7 +62,10 @@ function readCommand(argv: readonly string[]): Command {
   const { values } = parseFlags(argv);
   const required = (flag: "state-dir" | "listen-control-api" | "node-id") => {
     const value = values[flag];
-    if (value === undefined || value === "") throw new ManagerStartError(`--${flag} is required`);
+    if (value === undefined || value === "")
+      throw new ManagerStartError(
+        `--${flag} is required; tswarmd starts this program with all its flags, so start tswarmd instead`,
+      );
     return value;
   };
   const nodeId = required("node-id");

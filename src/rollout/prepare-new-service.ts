@@ -17,7 +17,9 @@ export async function prepareNewService(
   const late = timeoutMs === undefined ? undefined : AbortSignal.timeout(Math.ceil(timeoutMs));
   const end = late ? AbortSignal.any([signal, late]) : signal;
   const failure = (reason: string): ClientError =>
-    new ClientError(`service ${service.name} cannot start, so ${oldService} keeps running; ${reason}`);
+    new ClientError(
+      `service ${service.name} cannot start, so it does not replace service ${oldService}; the old service ${oldService} keeps running; ${reason}`,
+    );
   tell(`finding a node and the image for ${service.name}, which replaces ${oldService}`);
   try {
     for await (const { note } of connection.stream(SuccessorsService.prepare, requestFor(plan, service), end))

@@ -258,7 +258,7 @@ test("a write warns of a new name, of a wildcard that ends connections, and of n
   t.notRegex(await stderr(deploy(web("a.example:443"))), /allow-to/);
   const wildcard = await stderr(deploy(web("*.example:443")));
   t.regex(wildcard, /allow-to is widened: .* such as \*.example at port 443/);
-  t.regex(wildcard, /\*.example end now.* only after a task has asked DNS for that host/s);
+  t.regex(wildcard, /ends the open connections .* wildcard \*.example.* after its next DNS lookup of that host/s);
   const pages = cluster.manager.store.view((read) => CHANGES.pages.all(read));
   t.is(pages.flatMap(({ events }) => events).filter(({ action }) => action === "open").length, 1);
   t.regex(await stderr(deploy(web("*.example:443", { cap_add: ["NET_ADMIN"] }))), /allow no connections, .* NET_ADMIN/);

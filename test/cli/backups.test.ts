@@ -156,7 +156,10 @@ test("volume ls and inspect show a failed backup, and work when the leader canno
   });
   const unknown = await tsctl(peer, "volume", "ls");
   t.regex(unknown.stdout, /STATE\nlocal +data /);
-  t.regex(unknown.stderr, /^tsctl: warning: the state of backups is unknown: .*broken\n$/);
+  t.regex(
+    unknown.stderr,
+    /^tsctl: warning: the state of backups is unknown, because the request to the manager failed: .*broken\n$/,
+  );
 });
 
 test("create reminds of the key, and update keeps what it is not told to change", async (t) => {

@@ -342,7 +342,11 @@ const AWAY: readonly (readonly [string, NodePeer["info"], RegExp])[] = [
     /needs to be unlocked before it can be used/,
   ],
   ["joining", { state: LocalNodeState.NODE_PENDING }, /this node is not ready: it is still joining/],
-  ["failed", { state: LocalNodeState.NODE_ERROR, error: "bad certificate" }, /this node has failed: bad certificate/],
+  [
+    "failed",
+    { state: LocalNodeState.NODE_ERROR, error: "bad certificate" },
+    /this node is in an error state.*tswarmd reports: bad certificate/s,
+  ],
   [
     "a manager without its process",
     { state: LocalNodeState.NODE_ACTIVE, role: NodeRole.MANAGER, error: "its process ended" },

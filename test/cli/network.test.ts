@@ -38,7 +38,7 @@ test("network create --encrypted says which nodes cannot encrypt", async (t) => 
   peer.nodes = [...saying(problem), ...saying({ "tswarm.encryption": "ipsec" })];
   t.is(
     await create("--encrypted", "--ingress", "edge"),
-    "tsctl: warning: 1 of 2 nodes (host1) cannot encrypt this network\n  The published ports of services cannot be reached on those nodes.\n",
+    "tsctl: warning: 1 of 2 nodes (host1) cannot encrypt this network\n  This network carries the traffic of published ports, so those ports do not answer on such a node.\n\n  To see what a node lacks, log in to that node and run:  tsctl doctor\n",
   );
   t.regex(
     await create("--encrypted", "--opt", "encrypted=false", "no"),

@@ -209,7 +209,7 @@ withDocker(
     const both = { db: { image }, web: { image, depends_on: ["db"] } };
     await deploy(both);
     await run(`up -f ${file} -p shop --resolve-image never --verify 0s`);
-    await docker.fails(`${await deploy({ web: { image } })} --prune`, /reads files by Compose's rules/);
+    await docker.fails(`${await deploy({ web: { image } })} --prune`, /the stack was created with "tsctl up"/);
     await run("service scale -d shop_web=2");
     for (const line of ["why", "why shop"])
       t.regex(

@@ -100,7 +100,7 @@ test("all obstacles are in one message, before any build", async (t) => {
 test("no client changes the meaning of a stack, until it is removed", async (t) => {
   const { cluster, run, up, down, deploy, write, service } = await start(t, "web: { image: a }");
   const ofCompose =
-    /the stack shop was deployed with "tsctl up", which reads files by Compose's rules; deploy it with "tsctl up"/;
+    /the stack shop cannot be changed in this way, because the stack was created with "tsctl up"; .*; to update the stack, use "tsctl up"/;
   await up("");
   t.regex(oneLine(await deploy("", 1)), ofCompose);
   t.regex(oneLine(await run(`service update -d --label-rm ${MEANING_LABEL} shop_web`, 1)), ofCompose);
@@ -119,10 +119,10 @@ test("no client changes the meaning of a stack, until it is removed", async (t) 
     await run(words);
   await run("stack rm -d shop");
   await deploy("");
-  t.regex(await up("", 1), /reads files by Swarm's rules/);
+  t.regex(await up("", 1), /the stack was created with "stack deploy"/);
   t.regex(
     await run(`service update -d --label-add ${MEANING_LABEL}=compose shop_web`, 1),
-    /reads files by Swarm's rules/,
+    /the stack was created with "stack deploy"/,
   );
   t.regex(await down("", 1), /was not made by "tsctl up"/);
 });

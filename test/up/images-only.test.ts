@@ -92,7 +92,10 @@ test("what is more than a change of images is refused, with what to do", async (
 
   write({ "swarm.yaml": "services: { web: { image: web:1 } }" });
   await admin(`stack deploy -d --resolve-image never -c ${folder}/swarm.yaml old`);
-  t.regex(await admin(`up --images-only -p old -f ${folder}/swarm.yaml`, 1), /reads files by Swarm's rules/);
+  t.regex(
+    await admin(`up --images-only -p old -f ${folder}/swarm.yaml`, 1),
+    /the stack was created with "stack deploy"/,
+  );
 });
 
 test("a build or an image does not fall back to the default of a variable that was set", async (t) => {

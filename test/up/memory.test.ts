@@ -195,7 +195,7 @@ test("stack deploy applies the :ro and the logging that 0.5.0 lost only with a f
   }));
   t.regex(
     await deploy(files, 1),
-    /would gain logging options from the Compose files that \S+override.yaml:1 overrides/,
+    /would gain logging options that it does not have now.* with the key "logging" in \S+override.yaml:1/s,
   );
   await deploy(`${files} --accept-overrides`);
   const { spec } = service();

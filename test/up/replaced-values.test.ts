@@ -36,11 +36,11 @@ test("a stale checkout is refused, also after down, until a flag confirms it", a
   t.log(refusal);
   t.regex(
     refusal,
-    /outdated values of PASSWORD, key\n +Nothing was changed\.\n +The variable PASSWORD in \S*\.env has an old value, which was replaced in the cluster by .* UTC\.\n/,
+    /outdated values of variable PASSWORD, secret "key"\n +Nothing was changed\.\n +The variable PASSWORD in \S*\.env has an old value, which was replaced in the cluster by .* UTC\.\n/,
   );
   t.regex(
     refusal,
-    /The secret key in \S*key.txt has an old value, which was replaced.*add --allow-replaced-values\.\n$/s,
+    /The secret "key" in \S*key.txt has an old value, which was replaced.*add --allow-replaced-values\.\n$/s,
   );
   t.notRegex(rotation + refusal, /leaked|rotated|[0-9a-f]{16}/);
   t.regex(oneLine(await alice.up("--dry-run", 1)), REFUSED);
@@ -63,7 +63,7 @@ for (const [use, files] of Object.entries({ interpolation: {}, env_file: web("im
     await bob.write(NEW).up();
     const importing = ({ folder }: Checkout, status: number, flags = "") =>
       tsctl(`env import -p shop ${folder}/.env ${flags}`.trim(), status);
-    t.regex(await importing(alice, 1), /outdated value of PASSWORD\n.*--allow-replaced-values/s);
+    t.regex(await importing(alice, 1), /outdated value of variable PASSWORD\n.*--allow-replaced-values/s);
     await importing(bob, 0);
     t.regex(oneLine(await importing(alice, 1, "--replace")), REFUSED);
     t.regex(await tsctl("env get -p shop PASSWORD"), /^rotated$/m);
@@ -162,7 +162,7 @@ test("the manager learns of a value that another command has replaced", async (t
   const { alice, tsctl } = await start(t);
   await alice.up();
   await tsctl("service update -d --env-add DB=db://shop:rotated@db/shop shop_web");
-  t.regex(await alice.up("", 1), /an outdated value of PASSWORD\n/);
+  t.regex(await alice.up("", 1), /an outdated value of variable PASSWORD\n/);
 });
 
 for (const seed of [1, 2]) {

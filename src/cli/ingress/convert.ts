@@ -75,11 +75,11 @@ function failureOf({ services, notes, lacksFiles, lacksSettings }: Conversion, h
   ].filter(Boolean);
   const retry = steps.length > 0 ? `; to convert more, ${steps.join(", and ")}` : "";
   const accept = lacksSettings
-    ? "; if Traefik serves the public on the ports 80 and 443, add --assume-public to convert without Traefik's own configuration"
+    ? "; if Traefik serves the public on the ports 80 and 443, you can add --assume-public, which converts the routes without reading Traefik's own configuration"
     : "";
   const state =
     closed.length > 0
-      ? `; some routes might let in more clients than Traefik did, so their new labels name an access policy ${UNCONVERTED}NAME that does not exist; you cannot deploy such a route until you create that policy, or remove the policy's name from the label`
+      ? `; some converted routes are blocked on purpose, because they might let in more clients than Traefik did; the labels of a blocked route name an access policy ${UNCONVERTED}NAME, which does not exist; to deploy such a route, first create that policy, or remove the policy's name from the label`
       : "";
   return `not everything was converted${state}${retry}${accept}`;
 }

@@ -74,7 +74,7 @@ function readSettings(pairs: readonly string[]): Record<string, string> {
     const [, key, text = ""] = /^(?:tswarm\.http\.)?([^=]+)=(.*)$/s.exec(pair) ?? [];
     if (key === undefined)
       throw new UsageError(
-        `setting ${index + 1} on the command line is not in the form KEY=VALUE; write each setting like compress=true`,
+        `argument number ${index + 1} after the name of the policy is not in the form KEY=VALUE; write each setting as in compress=true`,
       );
     if (settings.has(key)) throw new UsageError(`${key} is given twice; separate the items of a list by commas`);
     settings.set(key, text);

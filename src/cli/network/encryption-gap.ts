@@ -21,5 +21,8 @@ export function encryptionGap(encryption: Encryption, isIngress: boolean, nodes:
   }
   const names = unable.slice(0, MAX_NAMED).map(nodeName).join(", ");
   const which = `${unable.length} of ${known.length} nodes (${names}${unable.length > MAX_NAMED ? " …" : ""})`;
-  return `${which} cannot encrypt this network; ${isIngress ? "the published ports of services cannot be reached on those nodes" : "tasks that use this network run only on the other nodes"}`;
+  const effect = isIngress
+    ? "this network carries the traffic of published ports, so those ports do not answer on such a node"
+    : "tasks that use this network run only on the other nodes";
+  return `${which} cannot encrypt this network; ${effect}; to see what a node lacks, log in to that node and run "tsctl doctor"`;
 }

@@ -31,7 +31,9 @@ const restartServices: Action = async (invocation) => {
         `job ${name} cannot be restarted, because it runs on a schedule; to start a run now, run "tsctl job run ${name}"`,
       );
     if (tasksAtOnce(service.spec) === 0)
-      throw new CommandError(`service ${name} has no replicas; to start it, run "tsctl service scale ${name}=1"`);
+      throw new CommandError(
+        `service ${name} has no replicas, so there is nothing to restart; to start the service, run "tsctl service scale ${name}=1"`,
+      );
     const spec = forced(service.spec!);
     await warnOfVolumes(invocation, connection, { current: service, spec });
     await warnOfUpdate(invocation, connection, service, spec, "update");

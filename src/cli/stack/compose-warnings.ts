@@ -33,7 +33,9 @@ export async function composeWarnings(
   return [
     ...missing.map((text) => `${text}; ${OF_PROJECT}`),
     ...(override
-      ? [`${override} is not read; add the file with -c, or use "tsctl up", which reads it as Compose does`]
+      ? [
+          `${override} is not read; its settings are therefore left out; to apply them, add the file with -c, or use "tsctl up", which reads the file automatically`,
+        ]
       : []),
     ...changeTexts(changes, "is not set, so its default value is used, which changes the following:"),
   ];

@@ -49,11 +49,10 @@ export async function holdWarnings(connection: Connection, plan: StackPlan): Pro
   const services = await heldServices(connection, isOf(plan));
   if (services.length === 0) return [];
   const names = nameList(services.map(({ name }) => name));
-  const effect = oldFilesRefusal(services, plan)
-    ? "would be refused, because your Compose files are older than the running services"
-    : "replaces the running tasks, whose settings may be newer than those that this plan shows";
   return [
-    `the cluster was recovered from saved state, and has left the running tasks of ${names} unchanged since then; a deployment ${effect}`,
+    oldFilesRefusal(services, plan)
+      ? `a deployment would be refused, because your Compose files are older than the running version of ${names}; the cluster was recovered from saved state, and your files match that old state; the running tasks were deployed later, and have newer settings; deploy your newest Compose files instead`
+      : `a deployment replaces the running tasks of ${names}, whose settings may be newer than this plan shows; the cluster was recovered from saved state, and this plan compares your files with that saved state, not with the running tasks`,
   ];
 }
 

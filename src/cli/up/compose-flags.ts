@@ -140,7 +140,7 @@ const BY_COMMAND: Readonly<Record<string, Answers>> = {
     ...each(
       "--resolve-image-digests --lock-image-digests",
       unsupported(
-        'images are resolved to digests when "tsctl up" deploys them; to see the digest of a deployed service, use "tsctl service inspect SERVICE"',
+        '"tsctl up" resolves images to digests when it deploys them; to see the digest of a deployed service, use "tsctl service inspect SERVICE"',
       ),
     ),
     ...each(

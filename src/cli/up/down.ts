@@ -21,14 +21,14 @@ const down: Action = async (invocation) => {
   const [service] = invocation.args;
   if (service !== undefined)
     throw new UsageError(
-      `down removes the whole stack, and takes no service; to remove one service, run "tsctl service rm ${name}_${service}"`,
+      `"tsctl down" does not accept the name of a service, because it always removes the whole stack; to remove one service, run "tsctl service rm ${name}_${service}"`,
     );
   const connection = await invocation.connect();
   await refuseHeld(connection, ({ stack }) => stack === name, "nothing was removed");
   // A project is named after its folder, so an unrelated stack may have the same name.
   if (meaningConflict(name, true, await listServices(connection)))
     throw new CommandError(
-      `the stack ${name} was not made by "tsctl up"; if you mean that stack, run "tsctl stack rm ${name}"`,
+      `nothing was removed, because the stack ${name} was not made by "tsctl up"; the stack has the name of your Compose project, but may be unrelated to the project; to remove the stack anyway, run "tsctl stack rm ${name}"`,
     );
   if (await undoUnfinished(invocation, name)) return ExitCode.success;
   if ((await findStack(connection, name)).length > 0) return STACK_RM_COMMAND.run({ ...invocation, args: [name] });

@@ -179,10 +179,14 @@ function changedSecrets({ payloads, services }: StackPlan): readonly string[] {
 
 function refusal(all: readonly (ValueSource & ReplacedValue)[], directory: string): DetailedError {
   const found = [...new Map(all.map((one) => [`${one.kind} ${one.name} ${one.path}`, one])).values()];
-  const names = firstFew([...new Set(found.map(({ name }) => name))], MAX_NAMED);
-  const details = found.map(({ kind, name, path, author, time }) => {
+  // The name of a secret may be an ordinary word, such as "key".
+  const named = ({ kind, name }: ValueSource): string =>
+    kind === "variable" ? `${kind} ${name}` : `${kind} "${name}"`;
+  const names = firstFew([...new Set(found.map(named))], MAX_NAMED);
+  const details = found.map((one) => {
+    const { path, author, time } = one;
     const when = new Date(timestampMs(time)).toISOString().slice(0, 16).replace("T", " ");
-    return `The ${kind} ${name} in ${relative(directory, path)} has an old value, which was replaced in the cluster${author && ` by ${author}`} at ${when} UTC.`;
+    return `The ${named(one)} in ${relative(directory, path)} has an old value, which was replaced in the cluster${author && ` by ${author}`} at ${when} UTC.`;
   });
   const what = found.length > 1 ? "values" : "value";
   return new DetailedError(

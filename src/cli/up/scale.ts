@@ -24,8 +24,10 @@ export function withScales(stack: Stack, flags: FlagReader): Stack {
     // The name of such a volume has the slot only if the file asks for several replicas.
     const ofFirst = mountsOf(service.spec).find(({ source }) => source.startsWith(`${nameOf(service)}.1--`));
     if (ofFirst && replicas > 1) {
-      const remedy = `to give each replica its own volume, set "scale: ${replicas}" for ${name} in the Compose file instead of using --scale`;
-      throw error(`all replicas would share the volume of the first replica at ${ofFirst.target}; ${remedy}`);
+      const remedy = `tsctl creates such a volume for each replica only if the Compose file itself asks for several replicas; to add the replicas, set "scale: ${replicas}" for service ${name} in the Compose file, and leave out --scale`;
+      throw error(
+        `cannot scale service ${name}, because all replicas would share the volume of the first replica at ${ofFirst.target}; ${remedy}`,
+      );
     }
     if ((wanted.get(sandboxOf(service)) ?? replicas) !== replicas)
       throw error(

@@ -11,6 +11,9 @@ export async function askForBackups(
     return { overview: await knownBackups(connection), warnings: [] };
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
-    return { overview: undefined, warnings: [`the state of backups is unknown: ${error.message}`] };
+    return {
+      overview: undefined,
+      warnings: [`the state of backups is unknown, because the request to the manager failed: ${error.message}`],
+    };
   }
 }

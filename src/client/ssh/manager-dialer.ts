@@ -151,7 +151,7 @@ export class ManagerDialer {
 /** @param printed the relay's last line: a code of the system, or nothing when the other side has hung up */
 function whyNoManager(host: SshSocket, printed: string): string {
   if (!["", "ENOENT", "ECONNREFUSED", "ECONNRESET", "EPIPE"].includes(printed)) {
-    return `cannot open ${host.path ?? DEFAULT_CONTROL_SOCKET}: ${printed}`;
+    return `cannot open the manager's socket ${host.path ?? DEFAULT_CONTROL_SOCKET} on that SSH host: ${printed}`;
   }
   return 'no manager runs on that host; to see why, log in to that host and run "tsctl info"';
 }

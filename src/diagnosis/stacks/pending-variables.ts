@@ -16,7 +16,7 @@ export function pendingVariables(snapshot: ClusterSnapshot): readonly Problem[] 
       ...problemAbout("variables-pending", namedSubject("stack", project), "variables"),
       severity: "warning",
       summary: `the change of ${pending.length === 1 ? "variable" : "variables"} ${names} has not been deployed yet`,
-      cause: `"tsctl env" only stores a change, and running tasks keep their old values; to deploy the change, run "${tsctl("up -p", project)}" in the project's folder`,
+      cause: `"tsctl env" only stores a change, and running tasks keep their old values; to deploy the change, run "${tsctl("up -p", project)}" in the project's folder; the suggested command deploys nothing, and only lists the variables for you to review first`,
       command: tsctl("env ls -p", project),
       sinceMs: Math.min(...pending.map(({ time }) => timestampMs(time))),
     };

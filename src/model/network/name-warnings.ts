@@ -72,7 +72,7 @@ export function newWildcardWarning(before: ServiceSpec | undefined, after: Servi
   });
   return (
     wildcard &&
-    `label ${ALLOW_TO_LABEL}: existing connections to hosts that match ${wildcard.name} end now; a new wildcard allows a host only after a task has asked DNS for that host again; to keep the connections, also list the full name of each host in the label`
+    `label ${ALLOW_TO_LABEL}: this change ends the open connections to hosts that match the new wildcard ${wildcard.name}; a task can connect to such a host again after its next DNS lookup of that host; to avoid this interruption when you add a wildcard, also list the full name of each host in the label`
   );
 }
 

@@ -27,7 +27,7 @@ export function meaningConflict(
     .map(({ spec }) => spec!.annotations!.labels)
     .filter((labels) => labels[PRE_START_OF_LABEL] === undefined);
   if (members.length === 0 || members.some((labels) => hasComposeMeaning(labels) === isCompose)) return undefined;
-  const [maker, whose] = isCompose ? ["stack deploy", "Swarm"] : ["tsctl up", "Compose"];
+  const maker = isCompose ? "stack deploy" : "tsctl up";
   const other = isCompose ? "tsctl up" : "stack deploy";
-  return `the stack ${stack} was deployed with "${maker}", which reads files by ${whose}'s rules; deploy it with "${maker}" again; to switch to "${other}", first remove the stack with "tsctl stack rm ${stack}", which keeps the stack's volumes`;
+  return `the stack ${stack} cannot be changed in this way, because the stack was created with "${maker}"; the commands "tsctl up" and "stack deploy" interpret the same Compose file differently; to update the stack, use "${maker}" again; to switch to "${other}", first remove the stack with "tsctl stack rm ${stack}", which keeps the stack's volumes`;
 }

@@ -49,7 +49,10 @@ export class Lifecycle {
   /** Ends this member because the cluster has removed it. @param source how that is known, as the log shows it */
   removed(source: string): void {
     if (this.#reason) return;
-    this.#log(`raft: this manager was removed: ${source}`, "warning");
+    this.#log(
+      `raft: this node was removed from the cluster's managers, so its manager stops (the removal was ${source})`,
+      "warning",
+    );
     this.#end(wasRemoved);
     void this.#close();
     this.#removalListeners.tell();

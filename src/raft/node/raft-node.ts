@@ -359,7 +359,7 @@ export class RaftNode<Local> implements Raft<Local> {
         continue;
       }
       this.#peers.remove(member.raftId);
-      if (member.raftId === this.id) this.#lifecycle.removed("recorded in the log");
+      if (member.raftId === this.id) this.#lifecycle.removed("recorded in the Raft log that the managers share");
     }
     this.#memberListeners.tell();
   }

@@ -279,7 +279,7 @@ export class TlsListener {
     if (last !== undefined && now - last < LOG_INTERVAL_MS) return;
     this.#logged.set(refusal, now);
     this.#options.log(
-      `a connection from ${who ?? "an unknown address"} was refused (${refusal}${why ? `: ${why}` : ""}; ${count} so far)`,
+      `a connection from ${who ?? "a client whose address could not be determined"} was refused (${refusal}${why ? `: ${why}` : ""}; refusals of this kind so far: ${count})`,
       "warning",
     );
   }

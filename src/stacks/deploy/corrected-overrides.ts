@@ -44,7 +44,7 @@ export function correctionObstacles(
       const { key, position, former } = correction;
       if (present && !isChanged(correction, present, spec)) return [];
       if (!former) {
-        const text = `service ${name} would gain logging options from the Compose files that ${position} overrides; the service was deployed without those options, because tswarm 0.5.0 dropped them by mistake`;
+        const text = `service ${name} would gain logging options that it does not have now; the options come from an earlier Compose file, and are merged with the key "logging" in ${position}; the service was deployed without those options, because tswarm 0.5.0 dropped them by mistake`;
         return present
           ? `${text}; to keep the service without the options, write "logging: !override" in ${position}; to apply the options, add ${OVERRIDES_FLAG}`
           : [];

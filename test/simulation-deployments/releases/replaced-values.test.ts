@@ -21,5 +21,5 @@ scenario("the values of a release that was undone have replaced none, and may be
   t.like(await upInOther(), { status: 0, runs: { web: "v2" } });
   const stale = await shop.up(FILE);
   t.like(stale, { status: 1, runs: { web: "v2" } });
-  t.regex(stale.output, /an outdated value of VERSION/);
+  t.regex(stale.output, /an outdated value of variable VERSION/);
 });

@@ -33,7 +33,8 @@ const capture: Action = async (invocation) => {
   const flags = new FlagReader(invocation.flags);
   const filters = readFilters(flags);
   const path = flags.value("--output", nonEmpty) ?? "-";
-  if (invocation.settings.format === "json") throw new UsageError("--format: a capture is always written as pcap");
+  if (invocation.settings.format === "json")
+    throw new UsageError("--format: a capture is always written as pcap; leave this flag out");
   if (path === "-" && terminal.isOutputScreen) throw new UsageError(NOT_TO_A_TERMINAL);
   const connection = await invocation.connect();
   const task = await findAnyTask(connection, invocation.args[0] ?? "", terminal.writeError);

@@ -26,6 +26,7 @@ export function checkRedirects(
         : `, or set ${routeLabel(route.name, "path-match")}=exact, which redirects only the exact path of the route`;
     throw invalidArgument(
       `label ${routeLabel(route.name, "redirect")}: the redirect would loop (${loop}); ` +
+        "the last of these URLs matches the same route, and so would be redirected again; " +
         `redirect to a URL that does not redirect back${exact}`,
     );
   }
@@ -40,6 +41,6 @@ export function loopingRoutes(routes: readonly ProxyRoute[]): { serviceId: strin
   });
   return [...redirectLoops(sites)].map(([{ host, path, shares }, loop]) => ({
     serviceId: shares[0]!.serviceId,
-    text: `route ${host}${path} redirects in a loop (${loop}); redirect to a URL that does not redirect back`,
+    text: `route ${host}${path} redirects in a loop (${loop}); the last of these URLs matches the same route, and so is redirected again; redirect to a URL that does not redirect back`,
   }));
 }

@@ -87,7 +87,7 @@ export async function refuseEmpty(
   const backup = store.view((read) => restorable(read, lost[0]!.name));
   throw failedPrecondition(
     `the rollback would start on an empty volume, because no node has ${firstFew(named, MAX_NAMED)}; ` +
-      `restore the data${backup ? ` with "${backup.command}"` : ""}, and then roll back again; to start on an empty volume instead, use tsctl for the rollback, and add ${EMPTY_VOLUMES_FLAG}`,
+      `restore the data${backup ? ` with "${backup.command}"` : ""}, and then roll back again; to start on an empty volume instead, repeat the rollback with the tsctl flag ${EMPTY_VOLUMES_FLAG}`,
   );
 }
 
