@@ -44,8 +44,8 @@ test("a task is named by its id or a part of it, by slot, as in logs, by node, o
   }
   t.deepEqual(await json(t, "task", "top", "web.1", "--format", "json"), [{ pid: "7", cmd: "node server.js" }]);
   for (const [argument, reason] of [
-    ["old", "task web.2 is not running: it is failed"],
-    ["api.2", "task api.2 is not running: it is preparing"],
+    ["old", "task web.2 is not running: its state is failed"],
+    ["api.2", "task api.2 is not running: its state is preparing"],
     ["agent.host3", "no such task: agent.host3"],
     ["nosuch", "no such task: nosuch"],
   ] as const) {

@@ -102,7 +102,7 @@ test("a write that widens a list warns and is an event, and one that narrows it 
   const opened = pages.flatMap(({ events }) => events).filter(({ action, warning }) => action === "open" && warning);
   t.deepEqual(
     opened.map(({ message }) => message.split(": ")[1]),
-    ["label tswarm.allow-from is widened", "label tswarm.allow-to is removed"],
+    ["label tswarm.allow-from is widened", "label tswarm.allow-to is removed from the service"],
   );
   t.is(living().length, 1);
 });
@@ -113,10 +113,7 @@ test("a changed list warns of a node that is down", async (t) => {
   const lost = { id: "lost", description: { hostname: "far" }, spec: {}, status: { state: NodeStatus_State.DOWN } };
   await cluster.manager.store.update((tx) => void tx.create("node", Node.fromPartial(lost)));
   const { stderr } = await run("service update --detach db --allow-from-rm 10.0.1.1");
-  t.regex(
-    stderr,
-    /the new value of the label tswarm.allow-from is not enforced on node far until tswarmd runs there again/,
-  );
+  t.regex(stderr, /the new value of the label tswarm.allow-from is not yet enforced on node far, which is down/);
 });
 
 test("a port that gets a list warns of the nodes that close it", async (t) => {
@@ -129,8 +126,12 @@ test("a port that gets a list warns of the nodes that close it", async (t) => {
     }
   });
   const closed = async (line: string) =>
-    [...oneLine((await run(line)).stderr).matchAll(/allow-from closes (.*) even for allowed clients.* needs (\w+)/g)]
-      .map(([, where, needed]) => `${where}: ${needed}`)
+    [
+      ...oneLine((await run(line)).stderr).matchAll(
+        /node (\S+) cannot enforce label tswarm.allow-from, .* even the allowed clients on ([^;]*);.* needs (\w+)/g,
+      ),
+    ]
+      .map(([, node, port, needed]) => `${port} on ${node}: ${needed}`)
       .sort();
   const onBoth = (port: string) => [`port ${port} on legacy: nf_tables`, `port ${port} on old: tswarm`];
   const update = "service update --detach db";
@@ -214,7 +215,7 @@ test("a deployment warns when it drops a list, also by renaming the service", as
   const { stderr } = await run(deploy({ pg: db({}) }, "--prune"));
   t.regex(
     stderr,
-    /service shop_pg: a port that it takes over from service shop_db becomes less restricted, because label tswarm.allow-from is removed: port 5432/,
+    /service shop_pg: port 5432\/tcp opens to all clients when this service takes the port over from service shop_db; .* label tswarm.allow-from/,
   );
 });
 

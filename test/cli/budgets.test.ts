@@ -40,7 +40,7 @@ test("a drain returns only when its member has stopped, and says what it waits f
   t.is(late.status, 1);
   t.is(
     oneLine(late.stderr),
-    `${wait}tsctl: stopped waiting after 2 s (--timeout); the drain of node host2 continues; do not shut host2 down until these tasks have stopped on it: db.host2\n`,
+    `${wait}tsctl: stopped waiting after 2 s (--timeout); the drain of node host2 continues; do not shut node host2 down while it still runs task db.host2; to see the tasks of the node, run "tsctl node ps host2"\n`,
   );
   t.regex((await tsctl("why db")).stdout, /db\.\S+ still runs on the drained node host2/);
   const drain = begin("node update --availability drain host2");

@@ -49,7 +49,10 @@ for (const [flags, reason] of [
     const isRefused = async (line: string) => {
       const { status, stderr } = await tsctl(line);
       t.is(status, 1);
-      t.regex(oneLine(stderr), /^tsctl: nothing was changed: no other active node can run tv; the scheduler reports: .*\n$/);
+      t.regex(
+        oneLine(stderr),
+        /^tsctl: nothing was changed: no other active node can run service tv; the scheduler reports: .*\n$/,
+      );
       t.regex(stderr, reason);
     };
     await isRefused("node retire --dry-run host2");

@@ -59,12 +59,12 @@ test("routes that match one path differently are claimed and shown apart", async
 test("a loop is refused, within a service and across two, and named when a removal makes one", async (t) => {
   const { tsctl, create } = await startCluster(t);
   const refusals = {
-    "path=/app redirect=/app/": /would redirect to itself; .* path-match to exact\n$/,
+    "path=/app redirect=/app/": /would redirect to itself; .*\.path-match to exact\n$/,
     "path=/app path-match=exact redirect=/app":
       /redirect: the redirect would loop \(a\.test\/app → a\.test\/app\); change/,
     "redirect=/app/":
       /the redirect would loop \(a\.test\/ → a\.test\/app\/\); .* or set tswarm\.http\.path-match=exact, which .*\n$/,
-    "path=/x$ port=80": /cannot end in .* label path-match to starts-with .* or to exact \(for \$\)\n$/,
+    "path=/x$ port=80": /remove the final \$ from the path; .* label tswarm\.http\.path-match to exact\n$/,
     "path-match=prefix port=80": /"prefix" is not one of the values segments, exact or starts-with/,
     "deny=false": /tswarm\.http\.port is missing/,
   };

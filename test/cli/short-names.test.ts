@@ -202,7 +202,7 @@ test("a command without a stack means the project, and a removal names the full 
   t.regex(outside.stderr, /missing required argument 'stack'/);
 
   const advice =
-    "  This command needs full names, like all commands that remove or restore data.\n  In this project, the full name of";
+    "  Also check the name: commands that remove or restore data accept only full names.\n  In this project, the full name of";
   const stderr = `tsctl: no such service: web\n${advice} web is shop_web.\n`;
   t.like(await tsctl("service rm web"), { status: 1, stderr });
   t.truthy(cluster.service(web.id));

@@ -107,7 +107,7 @@ test("rm spares what a service names or a move needs, unless it is forced", asyn
   t.like(spared, { status: 1, stdout: "free\n" });
   t.regex(
     oneLine(spared.stderr),
-    /^.*service db references it; use --force.*\n.*old copy of volume rows.*\n.*moving to node host2.*\n$/,
+    /^.*service db references it; to delete .* add --force.*\n.*old copy of volume rows.*\n.*moving to node host2.*\n$/,
   );
   t.is(await output(t, "volume", "rm", "--force", "--node", "host2", "rows"), "rows\n");
   t.deepEqual(peer.requests("forgetCopy"), [{ name: "rows", nodeId: HOST2.id }]);
@@ -183,7 +183,7 @@ test("changes of a node say what they strand, and succeed", async (t) => {
   );
   t.regex(
     await warnings("rm --force host1"),
-    /^volume idle .*\nvolume rows .* stays on the removed node.*\n.*volume release.*\n.*may still be writing data for services db, web; .*\n$/,
+    /^volume idle .*\nvolume rows .* stays on node host1 when that node is removed.*\n.*volume release.*\n.*may still be writing data for services db, web; .*\n$/,
   );
 });
 

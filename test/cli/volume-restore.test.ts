@@ -86,7 +86,7 @@ test("the volumes of a restore and the copy that one has kept are marked, and ar
   );
   t.is((await tsctl(peer, "volume", "ls", "-q", "-f", "dangling=true")).stdout, "free\n");
   const removal = await tsctl(peer, "volume", "rm", "--node", "host1", kept);
-  t.regex(oneLine(removal.stderr), /it has the data from before a restore; use --force/);
+  t.regex(oneLine(removal.stderr), /it has the data from before a restore; to .* add --force/);
 });
 
 test("a failure ends with status 1, and a dump with how it is loaded", async (t) => {

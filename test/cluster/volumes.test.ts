@@ -67,7 +67,9 @@ async function sparesNamedVolumes(t: ExecutionContext, cluster: Cluster): Promis
   t.is(await worker.docker("volume ls --quiet --filter dangling=true"), "junk\nkept");
   t.is(await worker.docker("volume ls --quiet --filter dangling=false"), "data\nrows");
   await worker.fails("volume rm rows", /service idle references it; --force removes it/);
-  t.throws(() => cluster.control(["volume", "rm", "rows"]), { message: /service idle references it\s+Use --force/ });
+  t.throws(() => cluster.control(["volume", "rm", "rows"]), {
+    message: /service idle references it\s+To delete .* add --force/,
+  });
   // In version 1.41 of the API every engine prunes named volumes too.
   const pruned = await worker.inVersion("1.41").docker("volume prune --force --filter label!=keep");
   t.regex(pruned, /^Deleted Volumes:\njunk\n\n/);

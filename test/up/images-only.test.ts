@@ -86,7 +86,7 @@ test("what is more than a change of images is refused, with what to do", async (
   write({ "compose.yaml": composeFile("2") });
   t.regex(
     oneLine(await pipeline("db", 1)),
-    /; if your client certificate is limited, add --images-only, which .* nothing else\n$/,
+    /; with a certificate that may only change images, add --images-only, which .* nothing else\n$/,
   );
   t.deepEqual(images(), ["db:1", "web:1"]);
 

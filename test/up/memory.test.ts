@@ -169,7 +169,7 @@ test("up switches a running service to the mount of an override only with a flag
   const files = `-f ${override({ volumes: ["${DIR:-other}:/data"] })}`;
   t.regex(
     oneLine(await up(files, 1)),
-    /shop_db has volume shop_dir--data at \/data, and would get volume shop_other instead; the cause is the mount in \S+override.yaml:1, .*; to keep using the present data, remove that mount from the file; .* add --accept-overrides/,
+    /shop_db has volume shop_dir--data at \/data, and would get volume shop_other instead; the mount in \S+override.yaml:1 would now take effect .*; to keep using the present data, remove that mount from the file; .* add --accept-overrides/,
   );
   t.regex(await up(`${files} --strict`, 0, { DIR: "./data" }), /nothing to change/);
   await down();

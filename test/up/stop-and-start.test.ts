@@ -109,7 +109,10 @@ test("stop fails for a task on a node that is down, and stops the others", async
   await compose("up");
   cluster.agents[1]!.stop();
   await cluster.pass(60_000, [agent]);
-  t.regex((await compose("stop", 1)).stderr, /task shop_web.1 may still run, since its node is down/);
+  t.regex(
+    (await compose("stop", 1)).stderr,
+    /task shop_web.1 could not be stopped and may still run, because its node is down/,
+  );
   t.false(running().includes("db"));
 });
 

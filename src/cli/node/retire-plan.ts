@@ -78,7 +78,7 @@ export function planRefusal({ moves, unplaced }: DrainPlan): string | undefined 
       })),
     ...unplaced.map(({ serviceName: name, reason }) => ({
       name,
-      text: `no other active node can run ${name}; the scheduler reports: ${reason}; to free the node, you can add a suitable node, or change, scale down or remove the service`,
+      text: `no other active node can run service ${name}; the scheduler reports: ${reason}; before you try again, make another node suitable for service ${name}, or change, scale down or remove that service`,
     })),
   ];
   if (others.length === 0) return first?.text;
@@ -99,7 +99,7 @@ function constraintRefusal({ node, nodes, services, tasks }: RetirementFacts): s
       !otherNodes.some((one) => fits(service, one)),
   );
   if (stuck.length === 0) return undefined;
-  return `no other active node can run ${nameList(stuck.map(serviceName))}; add a node, change the constraints, or scale to 0`;
+  return `no other active node can run ${stuck.length === 1 ? "service" : "services"} ${nameList(stuck.map(serviceName))}; add a node, change the constraints, or scale to 0`;
 }
 
 /** Returns the commands that remove a node that will not come back. */

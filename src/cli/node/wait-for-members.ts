@@ -22,7 +22,7 @@ export async function waitForMembers(invocation: Invocation, manager: Connection
   const told = new Set<string>();
   let left: readonly string[] = [];
   const outcome = () =>
-    `do not shut ${name} down until these tasks have stopped on it: ${nameList(left) || "those of services with the label tswarm.max-unavailable"}`;
+    `do not shut node ${name} down while it still runs ${left.length > 0 ? `${left.length === 1 ? "task" : "tasks"} ${nameList(left)}` : "tasks of services with the label tswarm.max-unavailable"}; to see the tasks of the node, run "tsctl node ps ${name}"`;
   await followOperation(invocation, manager, outcome, (connection, options) => {
     const attempt = async () => {
       const members = await readMembers(connection, node.id);

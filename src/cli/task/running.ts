@@ -32,7 +32,7 @@ export async function findRunningTask(connection: Connection, argument: string):
     (await onNode(connection, argument)) ??
     (await findTask(connection, argument));
   if (isRunning(task)) return task;
-  throw new CommandError(`task ${taskName(task)} is not running: it is ${taskState(task.status?.state ?? 0)}`);
+  throw new CommandError(`task ${taskName(task)} is not running: its state is ${taskState(task.status?.state ?? 0)}`);
 }
 
 /** Tells whether a task runs; one that is not healthy yet counts as running. */

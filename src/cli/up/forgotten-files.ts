@@ -93,7 +93,8 @@ function refusal(lacking: readonly string[], effects: readonly FileEffect[] | un
       ...(effects
         ? lines
         : [
-            `tsctl cannot show which settings would change, because it gets an error when it reads the project ${lacking.length > 0 ? `together with ${them}` : "in the former order"}.`,
+            `tsctl cannot show which settings would change, because the project has an error when it is read ${lacking.length > 0 ? `together with ${them}` : "in the former order"}.`,
+            "The command below shows that error, which you have to fix first.",
           ]),
       ...(more > 0 ? [`Other services that would change: ${more}.`] : []),
       `If you mean to ${intent}, add --accept-defaults.`,

@@ -127,6 +127,6 @@ function unknownTexts({ wanted }: ServicePlan, why: Unknown, isDryRun: boolean):
   if (why === "unpulled" && isDryRun) return [`${fact}, because no node has pulled the image yet`];
   const reason = why === "older" ? "the service's nodes run an older tswarm" : "no node has the image";
   return [
-    `${fact}, because ${reason}; files in such a VOLUME would be lost when a task is replaced; if the service stores data, mount a named volume at each path that holds data`,
+    `${fact}, because ${reason}; any files in such a VOLUME would be lost when a task is replaced; if the service stores data, mount a named volume at each path that holds data`,
   ];
 }

@@ -73,7 +73,9 @@ function decide(verb: Verb, one: ProjectService, view: ServiceView | undefined, 
     const job = serviceName(view.service);
     if (isPaused(spec)) return { reason: `job ${name} is paused; to resume it, run "tsctl job resume ${job}"` };
     return verb === "restart" && isNamed
-      ? { reason: `job ${name} runs on a schedule; to start a run now, run "tsctl job run ${job}"` }
+      ? {
+          reason: `job ${name} cannot be restarted, because it runs on a schedule; to start a run now, run "tsctl job run ${job}"`,
+        }
       : {};
   }
   if (isScaledToZero(spec)) {

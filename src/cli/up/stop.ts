@@ -137,7 +137,7 @@ function whyNotEnding(
 ): string | undefined {
   const heard = left.filter(({ nodeId }) => !downNodes?.has(nodeId));
   if (heard.length === 0)
-    return `task ${taskName(left[0]!)} may still run, since its node is down; the task stops when the node returns`;
+    return `task ${taskName(left[0]!)} could not be stopped and may still run, because its node is down; the task stops by itself when the node is back, so you need not repeat this command`;
   if (heard.some((task) => waitedMs < stopLimitMs(task, service))) return undefined;
   return `task ${taskName(heard[0]!)} has not stopped in time; to see its state, run "tsctl service ps ${serviceName(service)}"`;
 }

@@ -262,7 +262,7 @@ Examples:
     up(given).catch((error: unknown) => {
       if (!hasStatus(error, Status.PERMISSION_DENIED) || given.flags.imagesOnly) throw error;
       throw new CommandError(
-        `${(error as Error).message}; if your client certificate is limited, add --images-only, which deploys new images and changes nothing else`,
+        `${(error as Error).message}; a full "tsctl up" needs a client certificate with full access; with a certificate that may only change images, add --images-only, which deploys new images and changes nothing else`,
       );
     }),
 };

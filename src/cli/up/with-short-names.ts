@@ -51,6 +51,6 @@ async function adviceLines(command: Command, invocation: Invocation): Promise<re
     }),
   );
   return lines.flat().length > 0
-    ? ["This command needs full names, like all commands that remove or restore data.", ...lines.flat()]
+    ? ["Also check the name: commands that remove or restore data accept only full names.", ...lines.flat()]
     : [];
 }

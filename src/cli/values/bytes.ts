@@ -26,6 +26,6 @@ export async function readBytes(
   } catch (error) {
     throw new UsageError(`${flag}: cannot read ${name}: ${(error as Error).message}`);
   }
-  if (length > maxBytes) throw new UsageError(`${flag}: ${name} is longer than ${maxBytes} bytes`);
+  if (length > maxBytes) throw new UsageError(`${flag}: the content of ${name} is longer than ${maxBytes} bytes`);
   return Buffer.concat(chunks);
 }

@@ -46,7 +46,7 @@ const removeVolumes: Action = async (invocation) => {
 function refusal({ name, node, users }: LocatedVolume, reason: string): CommandError {
   if (users.length > 0) return new CommandError(`remove ${name}: volume is in use - [${users.join(", ")}]`);
   return new CommandError(
-    `volume ${name} was not removed from node ${node}: ${reason}; use --force to ${directoryOf(name) ? "make tswarm forget the volume, which keeps its files" : "remove it with its data"}`,
+    `volume ${name} was not removed from node ${node}: ${reason}; ${directoryOf(name) ? "to make tswarm forget the volume anyway, which keeps its files" : `to delete the volume and its data from node ${node} anyway`}, add --force`,
   );
 }
 

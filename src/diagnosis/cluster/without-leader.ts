@@ -56,7 +56,8 @@ export function leaderlessProblems(snapshot: LeaderlessSnapshot, preferred: read
     .map((one) => serviceSubject(one).name);
   const summary = [
     down.length > 0 && `${hostsOf(snapshot, down)} cannot be reached from ${observerOf(snapshot)}`,
-    hurt.length > 0 && `${nameList(hurt.map(({ name }) => name))} ${hurt.length === 1 ? "is" : "are"} missing replicas`,
+    hurt.length > 0 &&
+      `${hurt.length === 1 ? "service" : "services"} ${nameList(hurt.map(({ name }) => name))} ${hurt.length === 1 ? "is" : "are"} missing replicas`,
   ];
   const silence =
     snapshot.leaderless.handshakeFault === undefined

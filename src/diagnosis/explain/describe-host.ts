@@ -140,13 +140,13 @@ function summaryOf(routes: readonly HttpRoute[], isOn: boolean, hasCertificate: 
 function unrouted(snapshot: ClusterSnapshot, { host, path }: Site, others: readonly HttpRoute[]): Problem {
   const off = routesOf(snapshot).state === "off" ? "; the HTTPS proxy is not enabled either" : "";
   const signs = others.some((route) => matchOf(route.path) !== "segments")
-    ? "; a final $ marks an exact path, and a final * stands for any ending"
+    ? "; in that list, /a$ means only the path /a, and /a* means every path that begins with /a"
     : "";
   const about = { key: `ingress/unrouted/${host}`, subject: namedSubject("host", host + path) };
   const why =
     others.length > 0
       ? {
-          cause: `this host name has routes only for ${nameList(others.map((route) => route.path))}; the label ${HTTP_PATH_LABEL} sets the paths that a service serves${signs}${off}`,
+          cause: `this host name has routes only for ${nameList(others.map((route) => route.path))}${signs}; the label ${HTTP_PATH_LABEL} sets the paths that a service serves${off}`,
           command: tsctl("service inspect", serviceName(servicesOf(others)[0]!)),
         }
       : {

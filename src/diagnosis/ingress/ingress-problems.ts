@@ -49,7 +49,9 @@ export function ingressProblems(
   const why =
     proxies.size === 0
       ? {
-          cause: readable(snapshot, `no node satisfies the proxy's placement constraints: ${constraints}`),
+          cause: constraints
+            ? readable(snapshot, `no node satisfies the proxy's placement constraints: ${constraints}`)
+            : "no node is available for the HTTPS proxy",
           command: tsctl("node ls"),
         }
       : {

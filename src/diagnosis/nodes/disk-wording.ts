@@ -26,7 +26,8 @@ const MIN_SHARE = 0.02;
 export function diskDetails(disk: FileSystem): string {
   const { fault, holds, volumes } = disk;
   const contents = holds.flatMap((one) => CONTENTS.get(one) ?? []).join(", ") || nameList(volumes.map(volumeText));
-  if (fault === "read-only") return `it holds ${contents}; the kernel stops writing to a file system after an error`;
+  if (fault === "read-only")
+    return `the disk holds ${contents}; the kernel stops writing to a file system after an error`;
   const [free, total, format] = isOfInodes(fault)
     ? [String(disk.freeInodes), disk.totalInodes, (count: number) => `${count} inodes`]
     : [formatBytes(disk.freeBytes), disk.totalBytes, formatBytes];
@@ -34,8 +35,9 @@ export function diskDetails(disk: FileSystem): string {
   const parts = named.map((folder) => `${folderText(folder)} (${format(folder.amount)})`);
   const rest = named.reduce((left, { amount }) => left - amount, usedOf(disk));
   if (disk.largest.length > 0 && rest >= MIN_SHARE * usedOf(disk)) parts.push(`other files (${format(rest)})`);
-  const usage = parts.length > 0 ? `; used by ${parts.join(", ")}` : "";
-  return `it holds ${contents}, and has ${free} of ${format(total)} free${usage}`;
+  const usage =
+    parts.length > 0 ? `; the ${isOfInodes(fault) ? "inodes are" : "space is"} used by ${parts.join(", ")}` : "";
+  return `the disk holds ${contents}; the disk has ${free} of ${format(total)} free${usage}`;
 }
 
 /** Returns the command that shows more of the cause on the host. It changes nothing. @param word quotes a path */

@@ -21,7 +21,7 @@ export function budgetProblems({ snapshot, service }: ServiceCase): readonly Pro
       ...problemAbout("budget-wait", serviceSubject(service), `budget/${id}`),
       severity: "warning",
       summary: `${shownTaskName(snapshot, budgetMember.task)} still runs on the drained node ${host}, so do not shut that node down`,
-      cause: `${budgetMember.wait}; a member is a task of this service, or of a service with the same label ${GROUP_LABEL}; the label ${BUDGET_LABEL} sets how many members may be unavailable, and the drain waits to keep that limit`,
+      cause: `${budgetMember.wait}; the members are the tasks of this service, and of services with the same label ${GROUP_LABEL}; the label ${BUDGET_LABEL} sets how many members may be unavailable; the drain continues by itself when enough members are running and healthy`,
       command: tsctl("service ps", serviceName(service)),
     };
   });

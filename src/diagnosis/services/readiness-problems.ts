@@ -26,8 +26,9 @@ export function unhealthyCause(serviceCase: ServiceCase, task: Task): Cause {
   const effect = runsWithTraffic(task)
     ? "keeps running and gets traffic, as under Compose, but"
     : "gets no traffic while";
+  const reason = kind === "unhealthy" ? detail : text;
   const cause = {
-    text: `${placedTaskName(snapshot, task)} ${effect} its health check fails: ${kind === "unhealthy" ? detail : text}`,
+    text: `${placedTaskName(snapshot, task)} ${effect} its health check fails${reason ? `: ${reason}` : ""}`,
     output,
     command: tsctl("service logs --tail 50", task.id),
   };

@@ -231,11 +231,11 @@ function checkTogether(routes: readonly HttpRoute[]): void {
           throw refuse("path", `${other} already serves ${host + path}; give this route another path or host`);
         if (!redirectsToItself(route, host, path)) continue;
         const exact = route.redirect?.location.endsWith(`${path}/`)
-          ? ", and set that route's label path-match to exact"
+          ? `; to redirect only ${path} itself, also set the label ${routeLabel("NAME", "path-match")} to exact`
           : "";
         throw refuse(
           "redirect",
-          `${host + path} would redirect to itself; the target of the redirect must be served by another route, so put the redirect on a separate route${exact}`,
+          `${host + path} would redirect to itself; one route cannot both redirect and serve the target of that redirect; give the redirect its own route, with a NAME of your choice in labels such as ${routeLabel("NAME", "redirect")}${exact}`,
         );
       }
     }
@@ -423,7 +423,7 @@ export function parsePath(text: string, label = HTTP_PATH_LABEL, match: PathMatc
   if (root !== "" || segments.length === 0 || !segments.every(isSegment) || path.length > MAX_PATH_LENGTH) {
     const form = `up to ${MAX_PATH_LENGTH} letters, digits and . _ ~ - /`;
     const sign = /[*$]$/.test(text)
-      ? "; a path cannot end in * or $, so remove that sign; instead, set the route's label path-match to starts-with (for *) or to exact (for $)"
+      ? `; remove the final ${text.at(-1)} from the path; to match ${text.endsWith("*") ? `every path that begins this way, set the label ${label}-match to starts-with` : `only this path, set the label ${label}-match to exact`}`
       : "";
     throw badValue(label, text, `a path prefix such as /api, of ${form}${sign}`);
   }

@@ -43,10 +43,16 @@ export function wideningWarnings(before: Spec, after: PublishingSpec): readonly 
 }
 
 /** Names one thing that a list no longer forbids; undefined if there is none. */
-export function widening(label: AllowLabel, before: Spec, after: PublishingSpec): string | undefined {
+export function newlyAllowed(label: AllowLabel, before: Spec, after: PublishingSpec): string | undefined {
   const [had, has] = [before, after].map((spec) => allowListOf(label, spec?.annotations?.labels));
-  const example = had && WIDENINGS[label](had, has, before, after);
-  return example && `label ${label} is ${has ? "widened" : "removed"}: ${example}`;
+  return had && WIDENINGS[label](had, has, before, after);
+}
+
+/** Says that a change widens or removes a list, with an example; undefined if it allows nothing new. */
+export function widening(label: AllowLabel, before: Spec, after: PublishingSpec): string | undefined {
+  const example = newlyAllowed(label, before, after);
+  const has = allowListOf(label, after.annotations?.labels);
+  return example && `label ${label} is ${has ? "widened" : "removed from the service"}: ${example}`;
 }
 
 /** Lists the labels that a change removes, if that allows more. */

@@ -57,10 +57,12 @@ function unlistedPortWarnings(before: Spec, after: PublishingSpec): readonly str
   });
   if (added.length === 0) return [];
   const [scope] = added.every(({ publishedPort }) => publishedPort > 0) ? scopeTexts(added.map(transportPort)) : [];
-  const [opens, it] = added.length === 1 ? ["opens", "it"] : ["open", "them"];
-  const entry = scope ? `an entry such as ADDRESS:${scope}` : "an entry without a port";
+  const [opens, ports] = added.length === 1 ? ["opens", "the port"] : ["open", "the ports"];
+  const entry = scope
+    ? `the entry ADDRESS:${scope} to that label, where ADDRESS is a client to allow`
+    : "an entry without a port to that label";
   return [
-    `${portsText(added)} ${opens} to all clients, as label ${ALLOW_FROM_LABEL} names only other ports; to restrict ${it}, add ${entry}`,
+    `${portsText(added)} ${opens} to all clients, because label ${ALLOW_FROM_LABEL} names only other ports; to restrict ${ports}, add ${entry}`,
   ];
 }
 

@@ -55,7 +55,7 @@ async function strandedVolumes(connection: Connection, node: Node, after: NodeSp
         name,
         "will stop and wait, because the node's labels no longer meet the placement constraints",
       ),
-      `a service can run only on the node that has its volume; to run the service on ${name} again, restore the node's labels or change the service's constraints; to move the volume to another node instead, run ${move(stranded)}`,
+      `no other node can run ${servicesText([...new Set(stranded.flatMap((volume) => volume.services))])}, because the data is on node ${name}; to use node ${name} again, restore the node's labels or change the service's constraints; to move the volume to another node instead, run ${move(stranded)}`,
     ];
   }
   if (!isNew || after.availability !== Availability.PAUSE) return [];
@@ -70,7 +70,11 @@ export async function strandedByRemoval(connection: Connection, node: Node): Pro
   const [pins, exclusive] = await Promise.all([listPins(connection), atMostOneServices(connection, node)]);
   const held = heldBy(node.id, pins);
   const name = nodeNameOrId(node);
-  const lines = volumeLines(held, name, "will not start on another node, because the data stays on the removed node");
+  const lines = volumeLines(
+    held,
+    name,
+    `will not start on another node, because the data stays on node ${name} when that node is removed`,
+  );
   if (held.length > 0) {
     const volume = argumentFor(held);
     const backups = (await findBackups(connection))?.restorable?.volumes ?? [];

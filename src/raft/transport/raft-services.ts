@@ -202,7 +202,7 @@ const MEMBER_PATHS: ReadonlySet<string> = new Set(
   [RAW_TRANSPORT, RAW_RAFT].flatMap((definition) => Object.values(definition).map(({ path }) => path)),
 );
 
-const NOT_RUNNING = unavailable("this manager is not running yet");
+const NOT_RUNNING = unavailable("the manager at that address is not running yet");
 
 function decodeMessage(bytes: Buffer): Message | undefined {
   if (bytes.length > MAX_BATCH_BYTES) {

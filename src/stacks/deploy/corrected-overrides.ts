@@ -56,7 +56,7 @@ export function correctionObstacles(
         had.replace(READ_ONLY, "").trim() === gets?.replace(READ_ONLY, "").trim()
           ? `to leave the service as it is, remove that mount from the file; to apply the mount, add ${OVERRIDES_FLAG}`
           : `to keep using the present data, remove that mount from the file; to use the new mount, into which no data is copied, add ${OVERRIDES_FLAG}`;
-      return `service ${name} ${present ? "has" : "had"} ${had} at ${key}, and would get ${gets} instead; the cause is the mount in ${position}, which tswarm 0.5.0 ignored by mistake; ${advice}`;
+      return `service ${name} ${present ? "has" : "had"} ${had} at ${key}, and would get ${gets} instead; the mount in ${position} would now take effect for the first time, because tswarm 0.5.0 ignored that mount by mistake; ${advice}`;
     });
     if (!formerReading) return obstacles;
     const changes = present

@@ -238,9 +238,9 @@ function goneText({ name, inPlace, volume }: PathStore, facts: PathFacts): strin
     case "duplicated":
       return `${inPlace.source}, but this folder has its own copy; run "tsctl up" in the original folder, or give this project another name with --project-name, or ${own}`;
     case "unpinned":
-      return `${inPlace.source} on node ${node}, but the record that ties this path to that node (its pin) was removed; to use that data again, run "tsctl volume pin ${volume} --node ${node}"; otherwise ${anew}`;
+      return `${inPlace.source} on node ${node}, but the cluster no longer records which node has that data; tswarm manages that path as volume ${volume}; to use the data on node ${node} again, run "tsctl volume pin ${volume} --node ${node}"; otherwise ${anew}`;
     default:
-      return `${inPlace.source}, on a node that was removed; if you have a copy of that data, first put it into ${name}; to deploy with whatever ${name} has now, add ${EMPTY_VOLUMES_FLAG}`;
+      return `${inPlace.source}, on a node that was removed; to deploy with the files that are in ${name} now, add ${EMPTY_VOLUMES_FLAG}; if you have a copy of the lost data, put the copy into ${name} first; the flag is needed even then, and deletes no files`;
   }
 }
 

@@ -61,7 +61,7 @@ test("the missing leader comes first, with the way out, and then what is lost", 
     problems.map(({ summary }) => summary),
     [
       "the managers have had no leader for at least 30 seconds",
-      "h2 cannot be reached from h1, and api, db are missing replicas",
+      "h2 cannot be reached from h1, and services api, db are missing replicas",
     ],
   );
   t.regex(problems[0]!.cause, /on h2, h3;.*recovers by itself.*--force-new-cluster.* are then lost/);

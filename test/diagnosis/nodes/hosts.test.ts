@@ -48,7 +48,10 @@ test("a full disk explains the failures of the services with volumes on it, and 
   const tasks = services.flatMap((one) => restarting(one, "task: non-zero exit (1)"));
   const reports = new Map([[idOf("h1"), reply({ fileSystems })]]);
   const [disk, ...others] = findProblems(snapshotOf({ nodes, services, tasks, reports }), NOW_MS);
-  t.regex(disk!.cause, /0 bytes of 4 GiB free; used by volume data \(3 GiB\), other files \(1 GiB\); service db: /);
+  t.regex(
+    disk!.cause,
+    /0 bytes of 4 GiB free; the space is used by volume data \(3 GiB\), other files \(1 GiB\); service db: /,
+  );
   t.deepEqual(
     others.map(({ subject }) => subject.name),
     ["web"],

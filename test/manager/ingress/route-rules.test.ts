@@ -242,7 +242,7 @@ test("a policy is refused when it is malformed or would close a route, and stays
   await t.throwsAsync(policy("api", {}, ["hsts"]), { message: /is no key "hsts" to remove/ });
   await t.throwsAsync(
     store.update((tx) => removePolicy(tx, "api")),
-    { message: /in use; remove the policy from the labels of shop first/ },
+    { message: /in use; remove the policy from the labels of service shop first/ },
   );
   t.deepEqual(
     store.view((read) => ROUTE_RULES.secretUsers!(read, "users")),

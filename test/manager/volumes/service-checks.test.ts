@@ -121,7 +121,9 @@ const WARNINGS: readonly (readonly [string, Prepare, service: string, SpecDraft,
     (world) => world.setNode("c", "down"),
     "new",
     { volumes: ["other"] },
-    [/^node c did not report whether it has volume other; the service will start with a new, empty volume$/],
+    [
+      /^node c did not report whether it has volume other, so any data that the volume has there is not used; the service will start with a new, empty volume$/,
+    ],
   ],
 ];
 

@@ -32,9 +32,9 @@ for (const [before, after, warning] of [
   ["from=10.0.0.0/24", "-", ""],
   ["from=10.0.0.1:5432", "from=10.0.0.1:5433 5433:5432", ""],
   ["from=10.0.0.1:5432", "from=10.0.0.1:5432 5432:5432 80:80", ""],
-  ["from=10.0.0.0/24", "", "from is removed: port 5432/tcp opens to all clients"],
-  ["from=10.0.0.1 0:80", "0:80", "from is removed: port ::80/tcp opens to all clients"],
-  ["from=10.0.0.1:5432", "5433:5432", "from is removed: port 5433/tcp opens to all clients"],
+  ["from=10.0.0.0/24", "", "from is removed from the service: port 5432/tcp opens to all clients"],
+  ["from=10.0.0.1 0:80", "0:80", "from is removed from the service: port ::80/tcp opens to all clients"],
+  ["from=10.0.0.1:5432", "5433:5432", "from is removed from the service: port 5433/tcp opens to all clients"],
   ["from=10.0.0.0/24", "from=10.0.0.0/23", "from is widened: port 5432/tcp opens to more clients, such as 10.0.1.0"],
   ["from=0.0.0.0/0", "from=0.0.0.0/0,fd00::1", "from is widened: port 5432/tcp opens to more clients, such as fd00::1"],
   ["from=none 1:1 2:2", "from=none:1 1:1 2:2", "from is widened: port 2/tcp opens to all clients"],
@@ -44,7 +44,7 @@ for (const [before, after, warning] of [
   ["to=public:1-999", "to=public:443/tcp", ""],
   ["to=10.0.0.0/25,10.0.0.128/25:53", "to=10.0.0.0/24:53", ""],
   ["to=0.0.0.0/0,::/0", "", ""],
-  ["to=none", "", "to is removed: the service's tasks may connect to all addresses"],
+  ["to=none", "", "to is removed from the service: the service's tasks may connect to all addresses"],
   [
     "to=public",
     "to=public,10.0.0.5:22",
@@ -79,7 +79,7 @@ for (const [before, after, warning] of [
   ["to=public,a.example", "to=host-gateway:5432", `${MORE} host-gateway at port 5432`],
   ["to=host-gateway:5432", "to=host-gateway", `${MORE} host-gateway at all ports`],
   ["to=host-gateway", "to=a.example", `${MORE} a.example at all ports`],
-  ["to=a.example", "", "to is removed: the service's tasks may connect to all addresses"],
+  ["to=a.example", "", "to is removed from the service: the service's tasks may connect to all addresses"],
 ] as const) {
   test(`a change from "${before}" to "${after}" ${warning ? "widens" : "widens nothing"}`, (t) => {
     t.deepEqual(wideningWarnings(spec(before), spec(after)), warning ? [`label tswarm.allow-${warning}`] : []);
@@ -87,9 +87,17 @@ for (const [before, after, warning] of [
 }
 
 for (const [before, after, warning] of [
-  ["from=none:5432", "from=none:5432 5432:5432 80:80", /^port 80\/tcp opens to all clients, .* ADDRESS:80\/tcp$/],
-  ["from=none:1 1:1", "from=none:1 1:1 2:2 3:3 9:9", /^ports 2-3\/tcp, 9\/tcp open to all .* ADDRESS:2-3\/tcp$/],
-  ["from=none:1 1:1", "from=none:1 1:1 0:80", /^port ::80\/tcp opens to all .* an entry without a port$/],
+  [
+    "from=none:5432",
+    "from=none:5432 5432:5432 80:80",
+    /^port 80\/tcp opens to all clients, .* ADDRESS:80\/tcp to that label, /,
+  ],
+  [
+    "from=none:1 1:1",
+    "from=none:1 1:1 2:2 3:3 9:9",
+    /^ports 2-3\/tcp, 9\/tcp open to all .* ADDRESS:2-3\/tcp to that label, /,
+  ],
+  ["from=none:1 1:1", "from=none:1 1:1 0:80", /^port ::80\/tcp opens to all .* an entry without a port to that label$/],
   ["1:1", "from=none:1 1:1 2:2", /^port 2\/tcp opens to all clients/],
   ["from=none:1 1:1", "from=none:1 2:1", /^label tswarm.allow-from is widened: port 2\/tcp opens to all clients$/],
   ["from=none 1:1", "from=none:1 1:1 2:2", /^label tswarm.allow-from is widened: port 2\/tcp opens to all clients$/],

@@ -49,7 +49,7 @@ const FAULTS: readonly Fault[] = [
       await machine.run("echo 'an error of the wiki' >/sys/fs/ext4/loop1/trigger_fs_error");
       return () => machine.run("umount --lazy /var/lib/wiki");
     },
-    problem: /^node vm: the disk at \/var\/lib\/wiki is read-only: it holds directory/,
+    problem: /^node vm: the disk at \/var\/lib\/wiki is read-only: the disk holds directory/,
     command: /^ssh \S+ dmesg /,
     helps: async (command, _, t) => void t.regex(await machine.runSuggested(command), /EXT4-fs error .* of the wiki/),
   },
@@ -62,7 +62,7 @@ const FAULTS: readonly Fault[] = [
       cluster.control(["service", "create", "--detach", ...service.split(" ")]);
       await cluster.until("a write has failed", () => machine.log.includes("cannot save this node's copy"));
     },
-    problem: /^node vm: the disk at \/var\/lib\/swarmd is read-only: it holds the node's state/,
+    problem: /^node vm: the disk at \/var\/lib\/swarmd is read-only: the disk holds the node's state/,
     command: /^ssh \S+ dmesg /,
     helps: async (command, _, t) => void t.regex(await machine.runSuggested(command), /an error for a test/),
     // Only a reboot ends it.

@@ -51,7 +51,7 @@ const FAULTS: readonly Fault[] = [
       return () => cluster.run(WORKER, ["rm", file]);
     },
     problem:
-      /^node host2: the disk at \S+ is nearly full: it holds containers, images, volumes, .* used by \S+forgotten/,
+      /^node host2: the disk at \S+ is nearly full: the disk holds containers, images, volumes; .* used by \S+forgotten/,
     command: /^ssh \S+ du /,
     async helps(command, cluster, t) {
       t.regex(runSuggested(cluster, command).output, /M\s+\S+forgotten\.tar$/m);
@@ -95,7 +95,8 @@ const FAULTS: readonly Fault[] = [
       cluster.run(WORKER, ["sh", "-c", 'cd "$0/data/sessions" && ! touch $(seq 300)', point]);
       return unmount;
     },
-    problem: /^node host2: the disk at \S+shop is out of inodes: .* 0 of 256 inodes free; used by directory \S+data/,
+    problem:
+      /^node host2: the disk at \S+shop is out of inodes: .* 0 of 256 inodes free; the inodes are used by directory \S+data/,
     command: /^ssh \S+ du .*--inodes/,
     async helps(command, cluster, t) {
       t.regex(runSuggested(cluster, command).output, /^2\d\d\s+\S+sessions$/m);

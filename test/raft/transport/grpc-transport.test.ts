@@ -230,13 +230,13 @@ test("a member that does not run yet answers UNAVAILABLE, and gets messages once
   const b = await startMember(t, "2", { isNotRunning: true });
   a.transport.setPeer("2", b.address);
   await until(() => a.logged.length > 0);
-  t.regex(a.logged[0]!, /member 2 at .* is unreachable: this manager is not running yet/);
+  t.regex(a.logged[0]!, /member 2 at .* is unreachable: the manager at that address is not running yet/);
   b.services.setHandler(b.handler);
   const say = () => a.transport.send([heartbeat("1", "2")]);
   await until(() => b.told.received.length > 0, { meanwhile: say });
   b.services.setHandler(undefined);
   await until(() => !isConnected(a, "2"), { meanwhile: say });
-  t.is(a.logged.filter((line) => /lost the .*: this manager is not running yet/.test(line)).length, 1);
+  t.is(a.logged.filter((line) => /lost the .*: the manager at that address is not running yet/.test(line)).length, 1);
 });
 
 test("an incoming connection from a peer ends the reconnect backoff", async (t) => {

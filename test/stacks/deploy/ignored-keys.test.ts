@@ -147,7 +147,7 @@ test("an existing service gains a key only with the flag, and then keeps it", as
     ],
     [
       `ports: ['80:80'], ${VPN}`,
-      /^tsctl: warning: .*not go through vpn.*keeps running without this key\nnothing to change/,
+      /^tsctl: warning: .*not go through vpn.*already deployed without network_mode, and keeps running that way\nnothing to change/,
     ],
   ] as const) {
     const { status, stderr } = await deploy(keys);

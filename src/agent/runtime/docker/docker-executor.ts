@@ -276,7 +276,7 @@ export class DockerExecutor implements Executor {
       const reason = state.kind === "away" ? state.reason : "the Docker Engine is not responding";
       const label = `${NODE_LABEL}=${this.#options.nodeId}`;
       throw new Error(
-        `containers may remain on this host; ${reason}; to list the containers when the engine is back, run "docker ps -aqf label=${label}"`,
+        `the containers of this node's tasks could not be removed, and may still be on this host; ${reason}; when the engine is back, remove those containers with "docker rm -f"; to list their IDs, run "docker ps -aqf label=${label}"`,
       );
     }
     await Promise.all((await this.list()).map((id) => this.purge(id)));

@@ -77,7 +77,7 @@ export function removePolicy(tx: RecordWriter, name: string): void {
     const names = users.slice(0, 5).map(({ service }) => serviceName(service));
     throw failedPrecondition(
       `policy ${name} is in use; ` +
-        `remove the policy from the labels of ${names.join(", ")}${users.length > 5 ? " and others" : ""} first`,
+        `remove the policy from the labels of ${users.length === 1 ? "service" : "services"} ${names.join(", ")}${users.length > 5 ? " and others" : ""} first`,
     );
   }
   keepingRoutesOpen(tx, name, () => POLICIES.remove(tx, name));

@@ -32,7 +32,7 @@ const LOSSES: readonly (readonly [text: string, isLost: (before: RouteRules, aft
   ["admits clients from every address", (before, after) => before.allowed.length > 0 && after.allowed.length === 0],
   ["admits clients from more addresses", (before, after) => hasMore(before.allowed, after.allowed)],
   [
-    "can be reached on more of the nodes' IP addresses",
+    "is no longer limited to its former listen addresses (label tswarm.http.listen), so it can be reached on more of the nodes' IP addresses",
     ({ listenAddresses: before }, { listenAddresses: after }) => hasMore(before, after.length > 0 ? after : ALL),
   ],
 ];

@@ -96,7 +96,7 @@ export function checkDnsSecret(read: StoreReader, { provider, secret }: DnsSetti
   const wanted = DNS_PROVIDERS.get(provider)!.wrongCredential(credential);
   if (wanted)
     throw invalidArgument(
-      `the secret "${secret}" must hold ${wanted}; create a secret with that content, and name the new secret in --dns-secret`,
+      `the secret "${secret}" must hold ${wanted}; create a new secret with the right credential, and pass the name of the new secret to --dns-secret`,
     );
   const { service } = serviceGiven(read, [secret], (spec) => secretsOfTask(read, spec?.task)) ?? {};
   if (service === undefined) return;

@@ -7,7 +7,7 @@ import { hasFeature } from "../../../../model/labels/node-labels.js";
 import { rangeAround } from "../../../../model/network/address.js";
 import { changedList } from "../../../../model/network/allow-list-labels.js";
 import { ALLOW_FROM_LABEL } from "../../../../model/network/allow-lists.js";
-import { widening } from "../../../../model/network/list-widening.js";
+import { newlyAllowed } from "../../../../model/network/list-widening.js";
 import { newlyListedPorts, portsText } from "../../../../model/network/listed-ports.js";
 import { hostnamesText } from "../../../../model/network/load-balancing.js";
 import { newWildcardWarning, overlayServersWarning } from "../../../../model/network/name-warnings.js";
@@ -59,7 +59,9 @@ function absentNodes({ spec, stored }: ServiceWrite, read: StoreReader): readonl
   const [first, ...more] = label ? read.all("node").filter(({ status }) => status?.state === NodeState.DOWN) : [];
   if (!first) return [];
   const nodes = `node ${hostnameOf(first)}${more.length > 0 ? ` and ${more.length} more` : ""}`;
-  return [`the new value of the label ${label} is not enforced on ${nodes} until tswarmd runs there again`];
+  return [
+    `the new value of the label ${label} is not yet enforced on ${nodes}, which ${more.length > 0 ? "are" : "is"} down; a node applies the new value when its tswarmd is connected again`,
+  ];
 }
 
 /** A node that cannot enforce a list does not open the list's ports, not even to the clients in it. */
@@ -73,7 +75,7 @@ function closingNodes({ spec, stored }: ServiceWrite, read: StoreReader): readon
   );
   return [...byRemedy].map(
     ([remedy, nodes]) =>
-      `label ${ALLOW_FROM_LABEL} closes ${portsText(ports)} on ${hostnamesText(nodes)} even for allowed clients; a node that cannot enforce the label refuses all clients instead; ${remedy}`,
+      `${nodes.length === 1 ? "node" : "nodes"} ${hostnamesText(nodes)} cannot enforce label ${ALLOW_FROM_LABEL}, and will refuse even the allowed clients on ${portsText(ports)}; ${remedy}`,
   );
 }
 
@@ -86,9 +88,9 @@ function takenPorts({ serviceId, spec, stored }: ServiceWrite, before: StoreRead
     if (id === serviceId || held?.annotations?.labels[ALLOW_FROM_LABEL] === undefined) return [];
     const keys = new Set(held.endpoint?.ports.map(portKey));
     const endpoint = { ...spec.endpoint!, ports: added.filter((port) => keys.has(portKey(port))) };
-    const text = widening(ALLOW_FROM_LABEL, held, { ...spec, endpoint });
+    const text = newlyAllowed(ALLOW_FROM_LABEL, held, { ...spec, endpoint });
     return text
-      ? `a port that it takes over from service ${held.annotations.name} becomes less restricted, because ${text}`
+      ? `${text} when this service takes the port over from service ${held.annotations.name}; to keep the port restricted, give this service the label ${ALLOW_FROM_LABEL} of service ${held.annotations.name}`
       : [];
   });
 }
