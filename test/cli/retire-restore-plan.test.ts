@@ -207,6 +207,11 @@ const CASES: readonly (readonly [title: string, story: Story, plan: string])[] =
   ["a job that has run is not run again", { services: "migrate tied once" }, " |  | removed"],
   ["an image that only the host had", { services: "app tied old-image" }, " | app freed lacks image | removed"],
   ["a user's constraint stays", { services: "app tied node.hostname==h2" }, " | app freed lacks node | removed"],
+  [
+    "a service without data or a tie waits for the node too, if no other one meets its constraint",
+    { services: "app plain node.hostname==h2, free plain, never plain node.hostname==h9" },
+    " | app lacks node | removed",
+  ],
 ];
 
 for (const [title, story, plan] of CASES) test(title, (t) => void t.is(summary(planOf(story)), plan));
@@ -250,6 +255,7 @@ const ADVICE: readonly (readonly [obstacle: string, story: Story, commands: read
     [UNBIND, AGAIN, `${AGAIN} --accept-loss hot`],
   ],
   ["the constraint of a service without data", { services: "db tied node.hostname==h2" }, [UNBIND, "tsctl why"]],
+  ["the constraint of a service without a tie", { services: "db node.hostname==h2" }, [UNBIND, "tsctl why"]],
   [
     "a path without a backup, behind a constraint",
     { services: "db tied rw:/srv/keys node.hostname==h2" },

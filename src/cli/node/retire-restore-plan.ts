@@ -1,12 +1,15 @@
 /**
  * Decides what `tsctl node retire --restore` does with the data and the services of a dead node. The module is pure.
  */
+
 import type { Node, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { VolumeRestore } from "../../api/generated/tswarm/v1/restores.js";
 import { tiedNode } from "../../model/nodes/node-ties.js";
 import { hasSchedule } from "../../model/schedules/labels.js";
 import { hasRunToEnd } from "../../model/stacks/runs-once.js";
 import { isTakeoverTag } from "../../model/stacks/takeover-tag.js";
+import { hasEnded } from "../../model/task-states.js";
+import { tasksAtOnce } from "../../model/volumes/volume-use.js";
 import { containerOf } from "../../model/workload.js";
 import { serviceName } from "../../operations/objects.js";
 import { bestNode, takesTasks } from "../../stacks/project/one-node.js";
@@ -92,7 +95,9 @@ export function planRecovery(
   );
   const dataOf = (service: Service): readonly PlannedData[] =>
     data.filter(({ fate, services }) => fate !== "left" && services.includes(serviceName(service)));
-  const waiting = facts.services.filter((one) => (isTied(one) || dataOf(one).length > 0) && !hasFinished(one, facts));
+  const waiting = facts.services.filter(
+    (one) => (isTied(one) || dataOf(one).length > 0 || needsNode(one, facts)) && !hasFinished(one, facts),
+  );
   const together = keptTogether(facts);
   const kept = waiting.filter((one) => together.services.includes(serviceName(one)));
   const restores = kept.flatMap(dataOf).flatMap(({ fate, restore }) => (fate === "restored" ? restore! : []));
@@ -119,6 +124,16 @@ function downReason(service: Service, data: readonly PlannedData[], facts: NodeF
   if (data.some(({ fate, project }) => fate === "given-up" && project)) return "checkout";
   if (isTakeoverTag(containerOf(service.spec?.task)?.image ?? "")) return "image";
   return obstacleOf(service, facts) ? "node" : undefined;
+}
+
+/** Whether the dead node was the only one for a service, as by a constraint of the user's. */
+function needsNode(service: Service, facts: NodeFacts): boolean {
+  if (!tasksAtOnce(service.spec) || !canRun(service, facts.node, facts)) return false;
+  const obstacle = obstacleOf(service, facts);
+  // A paused node keeps its tasks, so the service may be running there.
+  if (obstacle?.kind === "inactive")
+    return facts.tasks.some((task) => task.serviceId === service.id && !hasEnded(task));
+  return obstacle !== undefined;
 }
 
 /** A job that has run to its end would run again if it were written only to lose its tie. */
