@@ -170,7 +170,7 @@ const FEATURES: readonly Folder[] = [
     "networks",
     "attachable default-encryption host-gateway ipv6-egress internal-dns lan-networks load-balancing native-ipv6 publish-addresses shared-addresses",
   ),
-  ...independent("stacks", "migration-holds project-files project-defaults compose-meaning hostnames variables"),
+  ...independent("stacks", "migration-holds project-files project-defaults compose-meaning hostnames"),
   ...independent("stacks", "earlier-clients"),
   ...independent("tasks", "lifecycle-hooks readiness schedules secret-variables sockets system-paths tmpfs-owners"),
   {
@@ -209,6 +209,11 @@ const FEATURES: readonly Folder[] = [
     folder: "features/stacks/deployments/records.ts",
     imports: "history",
     reason: "new volumes are placed with regard to stored plans",
+  },
+  {
+    folder: "features/stacks/variables",
+    imports: `${CORE} history`,
+    reason: "a rollback to a release brings back older values",
   },
   {
     folder: "features/stacks/replaced-values",

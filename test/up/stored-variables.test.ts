@@ -97,6 +97,25 @@ test("a fresh clone deploys the stored values, and replaces no task if they are 
   t.is(shop.secretOf("shop_web"), "value-new");
 });
 
+test("env ls names the values that a rollback has taken from the tasks, until they are deployed again", async (t) => {
+  const shop = await start(t, { "compose.yaml": SHOP });
+  const named = async () => (await shop.run("env ls -p shop")).match(/^\w+(?= .*newer than the running release)/gm);
+  const rollBack = (release: number) => shop.run(`stack rollback --to ${release} --yes --detach shop`);
+  await shop.change(VALUES);
+  await shop.up();
+  await shop.change({ PASSWORD: "value-two" });
+  await shop.up();
+  await rollBack(1);
+  t.deepEqual(shop.container("shop_web").env, ["URL=db://value-$one"]);
+  t.deepEqual(await named(), ["PASSWORD"]);
+  await rollBack(2);
+  t.is(await named(), null);
+  await rollBack(3);
+  t.deepEqual(await named(), ["PASSWORD"], "release 3 is the rollback to release 1");
+  await shop.up();
+  t.is(await named(), null);
+});
+
 test("a file that differs from the cluster is refused, and the shell wins", async (t) => {
   const shop = await start(t, { "compose.yaml": SHOP, ".env": DOTENV });
   await shop.up();

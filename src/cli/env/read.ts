@@ -50,12 +50,13 @@ export const ENV_GET_COMMAND: CommandDefinition = {
   },
 };
 
-function statusText({ isPending, isRemoved }: ProjectVariable): string {
+function statusText({ isPending, isRemoved, isRolledBack }: ProjectVariable): string {
   if (isRemoved) return "removed, waits for up";
-  return isPending ? "waits for up" : "";
+  if (isPending) return "waits for up";
+  return isRolledBack ? "newer than the running release, waits for up" : "";
 }
 
 /** The keys are documented and must not change. */
-function rowJson({ name, author, time, isPending, isRemoved }: ProjectVariable): Record<string, unknown> {
-  return { name, author, changed: timestampText(time), isPending, isRemoved };
+function rowJson({ name, author, time, isPending, isRemoved, isRolledBack }: ProjectVariable): Record<string, unknown> {
+  return { name, author, changed: timestampText(time), isPending, isRemoved, isRolledBack: !!isRolledBack };
 }

@@ -49,7 +49,9 @@ export function afterDeployment(stored: StoredVariables, deployed: NoteDeployedV
   const entries = stored.entries.flatMap((entry) => {
     if (entry.pendingVersion > deployed.version) return entry;
     if (entry.value === undefined) return [];
-    return deployed.overriddenNames.includes(entry.name) ? entry : { ...entry, pendingVersion: 0 };
+    return deployed.overriddenNames.includes(entry.name)
+      ? entry
+      : { ...entry, pendingVersion: 0, isRolledBack: undefined };
   });
   return { ...stored, entries, imageNames: [...new Set(deployed.imageNames.filter(isVariableName))].sort() };
 }

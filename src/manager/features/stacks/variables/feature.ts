@@ -19,6 +19,7 @@ import { checkManagers } from "../../../mixed-versions/manager-support.js";
 import { addExtension } from "../../../resource-records.js";
 import { afterDeployment, withChanges } from "./changes.js";
 import { VARIABLES, VARIABLES_KIND } from "./records.js";
+import { noteRollbacks } from "./rollbacks.js";
 
 const MAX_PROJECTS = 1000;
 /** An event lists no more names than these. */
@@ -46,6 +47,7 @@ export const PROJECT_VARIABLES: Feature = {
     },
   ],
   events: changeEvents,
+  record: noteRollbacks,
 };
 
 function variablesService(context: FeatureContext) {
@@ -123,8 +125,8 @@ function hasValues({ entries }: StoredVariables): boolean {
 }
 
 function listed({ project, entries, imageNames }: StoredVariables): VariableList {
-  const variables = entries.map(({ name, value, author, time, pendingVersion }) => ({
-    ...{ name, author, time },
+  const variables = entries.map(({ name, value, author, time, pendingVersion, isRolledBack }) => ({
+    ...{ name, author, time, isRolledBack },
     isPending: pendingVersion > 0,
     isRemoved: value === undefined,
     isOfImages: imageNames.includes(name),
