@@ -2,8 +2,14 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are variables of Compose files
 
 import test, { type ExecutionContext } from "ava";
+import { systemClock } from "../../src/async/clock.js";
+import { combineFeatures } from "../../src/manager/feature.js";
+import { REPLACED_VALUES } from "../../src/manager/features/stacks/replaced-values/feature.js";
+import { FEATURES } from "../../src/manager/features.js";
 import { oneLine } from "../../src/model/text/message-parts.js";
 import { expectStatus } from "../cli/run.js";
+import { WITHOUT_HEARTBEATS } from "../manager/manager-group.js";
+import { TestCluster } from "../manager/test-cluster.js";
 import { Checkout, deployedValues, type Files, SHOP, startCluster } from "./team.js";
 import { playOrder } from "./team-orders.js";
 
@@ -24,6 +30,19 @@ async function start(t: ExecutionContext, files: Files = OLD) {
   const tsctl = (line: string, status = 0) => expectStatus(t, cluster.socket, line.split(" "), status);
   return { cluster, alice, bob, tsctl };
 }
+
+test("up warns that a leader without a record of values lets it check nothing", async (t) => {
+  const features = combineFeatures(FEATURES.all.filter((one) => one !== REPLACED_VALUES));
+  const cluster = await TestCluster.start(t, 1, { clock: systemClock, ...WITHOUT_HEARTBEATS, features });
+  const [alice, bob] = [new Checkout(t, cluster, OLD), new Checkout(t, cluster, NEW).track(".env", "key.txt")];
+  const warning = /warning: cannot check whether this checkout has outdated secrets or variables/;
+  t.notRegex(await alice.up(), warning, "new services replace no value");
+  t.notRegex(await bob.up(), warning, "no leader checks the files that git tracks");
+  t.notRegex(await alice.up("--dry-run --allow-replaced-values"), warning);
+  t.regex(await alice.up("--dry-run"), warning);
+  t.regex(await alice.up("--strict"), warning);
+  t.notRegex(await alice.up(), warning, "nothing changes");
+});
 
 test("a stale checkout is refused, also after down, until a flag confirms it", async (t) => {
   const { cluster, alice, bob, tsctl } = await start(t);

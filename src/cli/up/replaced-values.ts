@@ -1,4 +1,5 @@
 /** The stage of `tsctl up` that refuses to bring back replaced values, and names the values that change. */
+
 import { statSync } from "node:fs";
 import { hostname } from "node:os";
 import { relative } from "node:path";
@@ -13,7 +14,7 @@ import { timestampMs } from "../../api/time.js";
 import { isArchiveSecret } from "../../model/stacks/project-files.js";
 import { firstFew } from "../../model/text/format.js";
 import { readWorkload } from "../../model/workload.js";
-import { type Connection, unlessStatus } from "../../operations/connection.js";
+import { type Connection, hasStatus, unlessStatus } from "../../operations/connection.js";
 import { Status } from "../../operations/rpc-status.js";
 import { unlessOutdated } from "../../operations/volumes/pins.js";
 import { nameOf, readLiveObjects } from "../../rollout/plan/live-stack.js";
@@ -28,11 +29,15 @@ import { DetailedError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Invocation } from "../invocation.js";
 import { visible } from "../render/table.js";
+import { printWarnings } from "../render/warnings.js";
 import type { ComposeProject } from "./project.js";
 
 const FLAG = "--allow-replaced-values";
 /** The first line of a refusal has no more names than these. */
 const MAX_NAMED = 3;
+const UNCHECKED =
+  "cannot check whether this checkout has outdated secrets or variables, because the leader runs an earlier release; " +
+  'a value that somebody else has replaced may come back; to upgrade the cluster, run "tsctl upgrade"';
 
 export interface GuardedStack {
   /** As the files have it. */
@@ -54,6 +59,8 @@ export class ValueGuard {
   readonly #checkout: string;
   /** The variables that differ from the last `up`'s, and whether a service changes with each. */
   #changed: ReadonlyMap<string, boolean> = new Map();
+  /** COMPAT(0.6.0): its leader keeps no history of values. */
+  #isUnchecked = false;
 
   constructor(given: Invocation, connection: Connection, project: ComposeProject, guarded: GuardedStack) {
     const { loaded, stack, oneOff } = guarded;
@@ -96,9 +103,10 @@ export class ValueGuard {
     await ifGuarded(this.#connection.call(ReplacedValuesService.announceValues, request));
   }
 
-  /** Names the secrets and variables that change. */
+  /** Names the secrets and variables that change, and warns if they could not be checked. */
   show(plan: StackPlan): void {
     const { terminal, flags } = this.#given;
+    if (this.#isUnchecked && this.#mayBringBack(plan)) printWarnings(terminal, [UNCHECKED]);
     if (flags.quiet) return;
     const ofFiles = [...this.#changed].flatMap(([name, hasEffect]) => (hasEffect ? name : []));
     const lists = { secrets: changedSecrets(plan), variables: [...ofFiles, ...changedEnvironment(plan)] };
@@ -111,7 +119,17 @@ export class ValueGuard {
   async #compare(): Promise<CompareValuesResponse | undefined> {
     if (this.#values.length === 0) return undefined;
     const request = { project: this.#stack.name, checkout: this.#checkout, values: [...this.#values] };
-    return ifGuarded(this.#connection.call(ReplacedValuesService.compareValues, request));
+    const comparison = this.#connection.call(ReplacedValuesService.compareValues, request).catch((error: unknown) => {
+      this.#isUnchecked ||= hasStatus(error, Status.UNIMPLEMENTED);
+      throw error;
+    });
+    return ifGuarded(comparison);
+  }
+
+  #mayBringBack(plan: StackPlan): boolean {
+    if (new FlagReader(this.#given.flags).isSet(FLAG)) return false;
+    const changes = plan.services.some(({ action }) => action === "update") || changedSecrets(plan).length > 0;
+    return changes && this.#values.some((value) => this.#sources.untrackedOf(value, []).length > 0);
   }
 
   async #effectsOf(variables: readonly string[]): Promise<ReadonlyMap<string, boolean>> {
