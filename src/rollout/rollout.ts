@@ -95,7 +95,7 @@ export class StackRollout {
     if (round.failure) throw new ClientError(round.failure);
     if (steps.length === 0) {
       const leftMs = this.#sinceMs + (timeoutMs ?? Number.POSITIVE_INFINITY) - now();
-      if (leftMs <= 0) throw new ClientError(round.timeoutText!(`${timeoutMs! / 1000} s`));
+      if (leftMs <= 0) throw new ClientError(round.timeoutText!(limitText(this.#plan)));
       return { dueMs: Math.min(dueMs, leftMs), handover };
     }
     if (onlyHandovers && !handover && steps[0]!.kind !== "record") return { dueMs };
@@ -222,4 +222,10 @@ export class StackRollout {
     if (!this.#shown.has(text)) this.#reporter[kind](text);
     this.#shown.add(text);
   }
+}
+
+function limitText({ timeoutMs = 0, addedMs }: RolloutPlan): string {
+  const limit = `${timeoutMs / 1000} s`;
+  if (!addedMs) return limit;
+  return `${limit} (${(timeoutMs - addedMs) / 1000} s of --timeout, plus ${addedMs / 1000} s for watching new tasks)`;
 }

@@ -59,6 +59,7 @@ export async function planRelease(
       services,
       verifyMs: WATCH_MS,
       timeoutMs: deployment.timeoutMs && deployment.timeoutMs + WATCH_MS,
+      addedMs: deployment.timeoutMs && WATCH_MS,
     };
   };
   return { command, adjust };

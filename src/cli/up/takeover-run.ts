@@ -23,10 +23,11 @@ export function withTakeoverSettings(command: DeploymentCommand, { plan }: Takeo
   if (!plan) return command;
   const { invocation, settings } = command;
   const verifyMs = invocation.flags.verify === undefined ? WATCH_MS : settings.verifyMs;
+  const timeoutMs = (settings.timeoutMs ?? START_LIMIT_MS) + (verifyMs ?? 0);
   return {
     ...command,
     invocation: { ...invocation, flags: { ...invocation.flags, resolveImage: "never" } },
-    settings: { ...settings, verifyMs, timeoutMs: (settings.timeoutMs ?? START_LIMIT_MS) + (verifyMs ?? 0) },
+    settings: { ...settings, verifyMs, timeoutMs, addedMs: settings.timeoutMs && verifyMs },
   };
 }
 

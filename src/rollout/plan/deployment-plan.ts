@@ -28,6 +28,7 @@ export interface DeploymentSettings
       | "retries"
       | "verifyMs"
       | "timeoutMs"
+      | "addedMs"
     >
   > {
   /** Whether services start without those that they depend on. */
