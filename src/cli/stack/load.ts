@@ -4,6 +4,7 @@ import type { Command } from "commander";
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { ClusterImage } from "../../api/generated/tswarm/v1/cluster_images.js";
+import type { PlannedPins } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { APPLY_FLAG } from "../../model/stacks/ignored-by-docker.js";
 import { canMakeAttachable } from "../../operations/attachable-networks.js";
 import type { Connection } from "../../operations/connection.js";
@@ -53,6 +54,8 @@ export interface LoadedStack extends Stack {
   readonly takeLive?: () => LiveObjects | undefined;
   /** With --images-only, makes the services from those of the cluster. Until then, the stack has none. */
   readonly basedOn?: (services: readonly Service[]) => Stack;
+  /** What is pinned only after all checks have passed. */
+  readonly pins?: PlannedPins;
   /** Changes the services once their images are known. @returns the specifications by the names in the file */
   readonly afterImages?: (draft: StackPlan) => Promise<ReadonlyMap<string, ServiceSpec>>;
 }
@@ -224,6 +227,7 @@ export async function planStack(
   const { plan, warnings: ofClashes } = withHandovers(changes, live, flags.isSet("--prune"));
   const checked = await runPlanChecks(connection, plan, live, {
     ...checkOptions(invocation),
+    pins: given.pins,
     ignoreOrder: flags.isFalse("--wait-order"),
     isPruned: flags.isSet("--prune"),
   });

@@ -21,7 +21,7 @@ import { OWNERS_FLAG } from "../../stacks/project/owners.js";
 import type { PathQuestion } from "../../stacks/project/path-stores.js";
 import { findUses } from "../../stacks/project/path-uses.js";
 import { DECISIONS, type PathDecision, writePaths } from "../../stacks/project/paths-record.js";
-import { type FolderOnNode, planFolder } from "../../stacks/project/plan.js";
+import { type FolderOnNode, type FolderPlan, planFolder } from "../../stacks/project/plan.js";
 import { repeated } from "../command-maker.js";
 import { CommandError, UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
@@ -42,6 +42,8 @@ export interface FolderContext {
 
 export interface ProjectFolder {
   readonly stack: Stack;
+  /** The directories and files that {@link remember} pins. */
+  readonly pins: FolderPlan["pins"];
   /** Prints what becomes of each path. @param later lines of later stages, which replace those of the same path */
   show(later?: readonly PathLine[]): void;
   /** Stores the decisions, and replaces the files that --follow names. It has to come before the services are written. */
@@ -114,6 +116,7 @@ export async function withProjectFolder(loaded: Stack, context: FolderContext): 
   const { stack, lines, recorded, updates } = withComparisons(plan, comparisons);
   return {
     stack: { ...stack, obstacles: [...(stack.obstacles ?? []), ...plan.questions.map(refusalOf)] },
+    pins: plan.pins,
     show(later = []) {
       const text = pathsText([...lines.filter(([path]) => !later.some(([other]) => other === path)), ...later]);
       if (flags.dryRun === true && settings.format !== "json") terminal.write(text);

@@ -2,7 +2,6 @@
 import type { HoldInProjectRequest } from "../../api/generated/tswarm/v1/one_off.js";
 import { meaningConflict } from "../../model/stacks/compose-meaning.js";
 import { modeBeforeStop, stoppedSpec } from "../../model/stacks/handover-stop.js";
-import { JOINED_LABEL, joinedMembers, joinVolumes } from "../../model/volumes/joined-volumes.js";
 import type { Connection } from "../../operations/connection.js";
 import { ClientError } from "../../operations/failure.js";
 import { listServices, serviceName } from "../../operations/objects.js";
@@ -11,7 +10,6 @@ import { nameOf } from "../../rollout/plan/live-stack.js";
 import { versionsOf } from "../../rollout/plan/payload-versions.js";
 import { readStackView } from "../../rollout/progress/stack-view.js";
 import type { Stack, StackService } from "../../rollout/stack.js";
-import { withLabels } from "../../stacks/compose/meaning/changes.js";
 import { readStackFiles } from "../../stacks/compose/request.js";
 import { ComposeWarnings } from "../../stacks/compose/warnings.js";
 import { createObjects } from "../../stacks/deploy/create-objects.js";
@@ -26,7 +24,7 @@ import { withCurrentPlan } from "../stack/run-deployment.js";
 import { findProject } from "./project.js";
 import { UNFINISHED_TAKEOVER } from "./project-services.js";
 import { findView, isRunning, startDependencies } from "./run-dependencies.js";
-import { payloadsOf, selectServices } from "./selection.js";
+import { payloadsOf, selectServices, withJoinedVolumes } from "./selection.js";
 import type { Takeover } from "./takeover.js";
 import { up } from "./up.js";
 
@@ -126,16 +124,6 @@ class OneOffRun {
       return startDependencies(invocation, connection, display, { planned, needed: this.#needed, key });
     });
   };
-}
-
-/** Keeps new volumes from getting different nodes, if a service that is deployed later needs them together. */
-function withJoinedVolumes(services: readonly StackService[], whole: Stack): readonly StackService[] {
-  const all = whole.services.map(({ name: id, spec }) => ({ id, spec }));
-  const sets = joinVolumes(all, () => undefined).filter((set) => set.names.length > 1 && !joinedMembers(set));
-  return services.map((one) => {
-    const names = sets.find(({ slots }) => slots.some(({ service }) => service.id === one.name))?.names;
-    return names ? withLabels(one, { [JOINED_LABEL]: names.join() }) : one;
-  });
 }
 
 /** A one-off task publishes nothing, so a port that is taken is no obstacle. */

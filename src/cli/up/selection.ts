@@ -3,10 +3,12 @@
 import { isScheduled } from "../../model/schedules/labels.js";
 import { isStopped } from "../../model/stacks/handover-stop.js";
 import { isScaledToZero } from "../../model/stacks/user-stop.js";
+import { JOINED_LABEL, joinedMembers, joinVolumes } from "../../model/volumes/joined-volumes.js";
 import { readWorkload } from "../../model/workload.js";
 import { type LiveObjects, nameOf } from "../../rollout/plan/live-stack.js";
 import { asOneShot } from "../../rollout/plan/one-shots.js";
 import type { Stack, StackService } from "../../rollout/stack.js";
+import { withLabels } from "../../stacks/compose/meaning/changes.js";
 import { readStackFiles } from "../../stacks/compose/request.js";
 import { ComposeWarnings, shortList } from "../../stacks/compose/warnings.js";
 import { UsageError } from "../failure.js";
@@ -54,6 +56,23 @@ export function selectServices(stack: Stack, names: readonly string[], flags: Fl
     configs: stack.configs.filter((spec) => isWanted(nameOf({ spec }))),
     inactive: [...(stack.inactive ?? []), ...others.map(nameOf)],
   };
+}
+
+/** Keeps new volumes from getting different nodes, if a service that is deployed later needs them together. */
+export function withJoinedVolumes(services: readonly StackService[], whole: Stack): readonly StackService[] {
+  const all = whole.services.map(({ name: id, spec }) => ({ id, spec }));
+  const sets = joinVolumes(all, () => undefined).filter((set) => set.names.length > 1 && !joinedMembers(set));
+  return services.map((one) => {
+    const names = sets.find(({ slots }) => slots.some(({ service }) => service.id === one.name))?.names;
+    return names ? withLabels(one, { [JOINED_LABEL]: names.join() }) : one;
+  });
+}
+
+/** Selects what `up` deploys. The leader learns only of these services, so they name the volumes of the others. */
+export function selectForUp(whole: Stack, names: readonly string[], flags: FlagReader): Stack {
+  const stack = selectServices(whole, names, flags);
+  if (stack.services.length === whole.services.length) return stack;
+  return { ...stack, services: withJoinedVolumes(stack.services, whole) };
 }
 
 /** Starts the named services that somebody has scaled to 0, and names the others. A number in the file always applies. */

@@ -9,7 +9,7 @@ import { chooseByName, findByNames } from "../../operations/image/short-names.js
 import { listNetworks, listNodes, networkName } from "../../operations/objects.js";
 import { listPins } from "../../operations/volumes/pins.js";
 import type { Stack } from "../../rollout/stack.js";
-import type { FolderOnNode } from "../../stacks/project/plan.js";
+import type { FolderOnNode, FolderPlan } from "../../stacks/project/plan.js";
 import {
   networkLines,
   subnetsOf,
@@ -20,6 +20,7 @@ import {
 import {
   type FoundProject,
   lostHostnames,
+  pinnedVolumes,
   planTakeover,
   strandedData,
   type TakeoverPlan,
@@ -95,6 +96,11 @@ export function folderOnNode({ plan }: Takeover): FolderOnNode | undefined {
       ?.mounts.find((one) => one.source.startsWith("/") && cleanPath(one.target) === cleanPath(target))?.source;
   const mounted = new Map(plan.surroundings?.mounted.map((one) => [one.source, one]));
   return { nodeId: plan.nodeId, directory: plan.directory, sourceOf, mounted };
+}
+
+/** Lists the pins that a takeover makes before it stops the containers. @param stack with its final mounts */
+export function takeoverPins({ plan }: Takeover, stack: Stack): FolderPlan["pins"] {
+  return plan ? pinnedVolumes(stack.services).map((name) => ({ name, nodeId: plan.nodeId })) : [];
 }
 
 /** Keeps the subnets that Docker had chosen, also after `down`, and looks for bridges that are named as external. */

@@ -42,9 +42,16 @@ import { planRelease } from "./release.js";
 import { ValueGuard } from "./replaced-values.js";
 import { withReplicaVolumes } from "./replica-volumes.js";
 import { withScales } from "./scale.js";
-import { selectServices, withProfilesOf, withScaledToZero } from "./selection.js";
+import { selectForUp, withProfilesOf, withScaledToZero } from "./selection.js";
 import { showOtherSources, withStoredVariables } from "./stored-variables.js";
-import { findTakeover, folderOnNode, offerTakeover, type Takeover, withTakeoverObstacles } from "./takeover.js";
+import {
+  findTakeover,
+  folderOnNode,
+  offerTakeover,
+  type Takeover,
+  takeoverPins,
+  withTakeoverObstacles,
+} from "./takeover.js";
 import { aroundTakeover, withTakeoverSettings } from "./takeover-run.js";
 import { loadProject } from "./variables.js";
 
@@ -94,7 +101,7 @@ export const up = async (given: Invocation, own?: RunStages): Promise<number> =>
   const defaults = await withDefaults(given, connection, placed, stackServices, takeover, hosts.place);
   const whole: Stack = await withTakeoverObstacles(invocation, connection, takeover, defaults.stack);
 
-  const named = own ? await own.select(connection, whole, takeover) : selectServices(whole, given.args, flags);
+  const named = own ? await own.select(connection, whole, takeover) : selectForUp(whole, given.args, flags);
   const live = await readLiveObjects(connection, named);
   await checkStackFeatures(connection, named, live);
   const scaled = withScaledToZero(given, withScales(named, flags), live);
@@ -110,11 +117,13 @@ export const up = async (given: Invocation, own?: RunStages): Promise<number> =>
   const lost = flags.isSet("--accept-defaults") ? [] : await lostVariables(connection, chosen, live);
   const unstored = flags.isSet("--accept-defaults") ? [] : await lostWithDotenv(connection, stored, chosen, live);
   const unread = [live];
+  const pins = [...folder.pins, ...takeoverPins(takeover, chosen)];
   const stack: LoadedStack = {
     ...kept.addTo(chosen),
     // A takeover shows them before it asks.
     ...(takeover.plan && { warnings: [] }),
     obstacles: [...(chosen.obstacles ?? []), ...lost, ...unstored],
+    pins: { nodeIds: Object.fromEntries(pins.map(({ name, nodeId }) => [name, nodeId])) },
     takeLive: () => unread.pop(),
     ...(defaults.isNew && { afterImages: volumes.afterImages }),
   };

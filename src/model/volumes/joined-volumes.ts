@@ -10,8 +10,8 @@ import { slotUser, tasksAtOnce, type VolumeUse, volumeBinding, volumeUses } from
 const MAX_SLOTS = 100;
 
 /**
- * The volumes that have to be on one node with a service's, separated by commas. `tsctl run` sets it, since the
- * services that join them may not be deployed yet. It is no change by itself.
+ * The volumes that have to be on one node with a service's, separated by commas. `tsctl run` and `up SERVICE` set
+ * it, since the services that join them may not be deployed yet. It is no change by itself.
  */
 export const JOINED_LABEL = "tswarm.stack.joined-volumes";
 

@@ -4,7 +4,11 @@ import { posix } from "node:path";
 import type { Network } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { Mount_Type as MountType, NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { type CheckServiceResponse, VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
+import {
+  type CheckServiceResponse,
+  type PlannedPins,
+  VolumePinsService,
+} from "../../api/generated/tswarm/v1/volume_pins.js";
 import { type Feature, isTswarmAgent, lacksFeature } from "../../model/labels/node-labels.js";
 import { allowLabelOf, hasNameOrGateway, NAMES_SETTING } from "../../model/network/allow-list-labels.js";
 import { askedEgress } from "../../model/network/ipv6-egress.js";
@@ -34,6 +38,7 @@ export interface ServiceChange {
 export interface CheckOptions {
   /** The time limit of the leader's check, which may wait some seconds for a silent node. */
   readonly timeoutMs?: number;
+  readonly pins?: PlannedPins | undefined;
   /** Returns the paths that an image declares with VOLUME. */
   declaredVolumes(image: string): Promise<readonly string[]>;
 }
@@ -67,7 +72,7 @@ export async function networksToCheck(connection: Connection, spec: ServiceSpec)
 async function askLeader(
   connection: Connection,
   { current, spec, isRollback, stopped }: ServiceChange,
-  { timeoutMs }: CheckOptions,
+  { timeoutMs, pins }: CheckOptions,
 ): Promise<CheckServiceResponse> {
   const unknown = unknownToOlderLeader(spec, current?.spec);
   if (unknown === undefined && !concernsVolumes(spec) && !concernsVolumes(current?.spec)) return { warnings: [] };
@@ -76,7 +81,7 @@ async function askLeader(
   if (isNewName && (await leaderLacks(connection, "allow-list-names"))) return refuseUnknown(NAMES_SETTING, isRollback);
   const call = connection.call(
     VolumePinsService.checkService,
-    { serviceId: current?.id ?? "", spec, stopped },
+    { serviceId: current?.id ?? "", spec, stopped, pins },
     timeoutMs,
   );
   const answer = await unlessOutdated(call).catch((error: unknown) => {

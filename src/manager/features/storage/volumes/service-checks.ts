@@ -52,7 +52,7 @@ export async function checkDefinitions(
 /** Refuses what a write would be refused for, as far as that can be told yet, and lists what the user should know beforehand. @throws StatusError */
 export async function checkService(
   context: WriteContext,
-  { serviceId, spec, stopped }: CheckServiceRequest,
+  { serviceId, spec, stopped, pins }: CheckServiceRequest,
   surveyor: Pick<Surveyor, "survey">,
 ): Promise<CheckServiceResponse> {
   const { store } = context;
@@ -69,7 +69,7 @@ export async function checkService(
   const survey = await surveyor.survey([...new Set([...names, ...earlier])], !stored, "look", true);
   const found = store.view((read) => [
     ...serviceWarnings(
-      { service, stored, survey, nowMs: store.clock.now(), features: context.features },
+      { service, stored, survey, nowMs: store.clock.now(), features: context.features, pins },
       withoutTasksOf(read, stopped?.serviceIds ?? []),
     ),
     ...emptyVolumeWarnings(read, service, survey, store.clock.now()),

@@ -2,7 +2,7 @@
 
 import type { Service } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import { Mount_Type as MountType, TaskState } from "../../../../api/generated/docker/swarmkit/v1/types.js";
-import type { ForeseenWait, VolumePin } from "../../../../api/generated/tswarm/v1/volume_pins.js";
+import type { ForeseenWait, PlannedPins, VolumePin } from "../../../../api/generated/tswarm/v1/volume_pins.js";
 import { isDockerNode } from "../../../../model/labels/node-labels.js";
 import { hostnamesText } from "../../../../model/network/load-balancing.js";
 import { writeHold } from "../../../../model/status/refusal.js";
@@ -31,7 +31,7 @@ import { plannedTasks } from "./move-start.js";
 import type { VolumeSurvey } from "./node-survey.js";
 import { planPin } from "./pin-plan.js";
 import { prunedFrom } from "./pruned-volumes.js";
-import { newPin, PINS } from "./records.js";
+import { newPin, PINS, pinnedTo } from "./records.js";
 import { roleOf, volumeDemand } from "./task-demand.js";
 import { trialPlacement } from "./volume-placement.js";
 import { isTiedTo, type SlotUses, slotsOf } from "./volume-users.js";
@@ -45,6 +45,7 @@ const MAX_NODES = 3;
 export interface Proposal extends SpecChange {
   readonly nowMs: number;
   readonly features: NodeNeeds;
+  readonly pins?: PlannedPins | undefined;
 }
 
 /** A line for the user. Deployments act on those that say that a task would wait, so these carry their kind. */
@@ -94,6 +95,10 @@ function tryOut(use: VolumeUse, slot: number, proposal: Proposal, trial: RecordW
   const { service, stored } = proposal;
   const { name } = use;
   const survey = proposal.survey(name);
+  const planned = proposal.pins?.nodeIds[name] ?? "";
+  const known = PINS.get(trial, name) ?? newPin(name);
+  if (known.nodeId === "" && survey.found.has(planned))
+    PINS.put(trial, { ...pinnedTo(known, trial, planned), hasData: true });
   const before = PINS.get(trial, name);
   if (roleOf(use, before, service) === "unknown") {
     const requesters = [{ service, use, slot, isWaiting: true }];
