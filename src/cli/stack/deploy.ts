@@ -4,6 +4,7 @@ import type { Command } from "commander";
 import type { DeploymentPlan } from "../../api/generated/tswarm/v1/deployments.js";
 import type { Connection } from "../../operations/connection.js";
 import { ClientError, unlessFailed } from "../../operations/failure.js";
+import { watchLists } from "../../operations/warnings/unconfirmed-lists.js";
 import { addressWarnings } from "../../rollout/checks/check-changes.js";
 import { Refusal } from "../../rollout/checks/refusal.js";
 import { remove } from "../../rollout/clean-up.js";
@@ -158,6 +159,7 @@ export async function deployLoaded(
       connection,
       deployment.services.map(({ spec, before }) => spec && before),
     );
+    const unconfirmedLists = await watchLists(connection, deployment.detach ? [] : deployment.services);
     const outcome = await aroundRollout(
       () => carryOut(invocation, connection, deployment, display),
       display,
@@ -172,6 +174,7 @@ export async function deployLoaded(
     // --strict does not count this: the schema migration may concern other data, or may have been repeated by hand.
     printWarnings(given.terminal, lost);
     printWarnings(given.terminal, await leftFiles());
+    printWarnings(given.terminal, await unconfirmedLists());
     display.conclude(summary(plan.stack, display, deployment.detach, isImagesOnly, lost.length > 0));
     await reportAddresses(given, connection, plan.stack, beganMs);
     checkStrict("the stack was deployed");

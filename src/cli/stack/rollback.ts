@@ -1,8 +1,10 @@
 /** Implements `tsctl stack rollback STACK`. */
+
 import { ServiceRollback_Action as RollbackAction } from "../../api/generated/tswarm/v1/releases.js";
 import { changesServices } from "../../model/stacks/deployments.js";
 import { refuseHeld } from "../../operations/recovery.js";
 import { removalNotes } from "../../operations/volumes/left-by-removal.js";
+import { watchLists } from "../../operations/warnings/unconfirmed-lists.js";
 import { Refusal } from "../../rollout/checks/refusal.js";
 import {
   budgetWarnings,
@@ -71,9 +73,11 @@ const rollBack: Action = async (invocation) => {
       connection,
       deployment.services.map(({ spec, before }) => spec && before),
     );
+    const unconfirmedLists = await watchLists(connection, settings.detach ? [] : deployment.services);
     const outcome = await carryOut(invocation, connection, deployment, display);
     for (const line of await leftFiles()) display.warn(line);
     if (outcome !== ExitCode.success) return outcome;
+    printWarnings(invocation.terminal, await unconfirmedLists());
     const done = `${hasChanges ? "" : "nothing to change: "}the stack ${stack} runs release ${wanted}`;
     display.conclude(settings.detach ? `not waiting: "tsctl stack ps ${stack}" shows the progress` : done);
     await reportAddresses(invocation, connection, stack, beganMs);

@@ -36,6 +36,7 @@ import { readOrRefuse } from "../stack/files.js";
 import { readSettings } from "../stack/run-deployment.js";
 import { parseWhole } from "../values/amount.js";
 import { tellOfEditedFiles } from "./edited-files.js";
+import { failedVersionWarnings } from "./failed-versions.js";
 import { watchLeftFiles } from "./left-files.js";
 import { addServicesFlags } from "./project-flags.js";
 import {
@@ -132,6 +133,8 @@ async function startServices(invocation: Invocation, verb: Verb): Promise<number
       `these services were not started, because their profile is not enabled or they are not in the Compose files: ${names}; to start such a service, run "tsctl start SERVICE"`,
     ]);
   }
+  const stopped = decided.filter(({ spec, live }) => spec && isStoppedByUser(live?.spec));
+  printWarnings(invocation.terminal, await failedVersionWarnings(project, stopped));
   if (verb === "restart") {
     const replaced = decided.filter(({ spec, live }) => spec && spec.task!.forceUpdate > live!.spec!.task!.forceUpdate);
     await checkTasksMayEnd(invocation, project, replaced);

@@ -2,8 +2,9 @@
 import { ItemState, type NodeObservation, type ObservedItem } from "../../api/generated/tswarm/v1/link.js";
 import { countItem, type KindTally } from "../../model/network/item-totals.js";
 import { counted } from "../../model/text/format.js";
+import { nodeError } from "../../operations/nodes/observation-error.js";
 
-export type { KindTally };
+export { type KindTally, nodeError };
 
 /** Names the state of an item: `present`, `missing`, `different` or `extra`. */
 export function itemState(item: ObservedItem): string {
@@ -35,11 +36,6 @@ export function tally(nodes: readonly NodeObservation[]): Tally {
     driftedNodes: counts.filter((count) => count > 0).length,
     silentNodes: nodes.filter((node) => nodeError(node) !== "").length,
   };
-}
-
-/** Returns the reason why a node gave no answer, or no complete one; empty when it did. */
-export function nodeError(node: NodeObservation): string {
-  return node.error || node.result?.error || (node.result === undefined && !node.isDocker ? "no answer" : "");
 }
 
 /** Returns whether nodes were asked, and none of them has answered completely. Docker's nodes are not asked. */

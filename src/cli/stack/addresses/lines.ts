@@ -41,6 +41,17 @@ export function hasFailed(answers: ReadonlyMap<Address, AddressAnswer | undefine
   return [...answers.values()].some((answer) => answer && FAILURES[answer.outcome]);
 }
 
+/** Warns of the services whose tasks run, and whose published ports refuse connections. */
+export function closedPortWarnings(answers: ReadonlyMap<Address, AddressAnswer | undefined>): readonly string[] {
+  const closed = [...answers].filter(([{ trial }, answer]) => "port" in trial! && answer?.outcome === Outcome.REFUSED);
+  return [...new Set(closed.map(([{ service }]) => service))].map(
+    (service) =>
+      `the tasks of ${service} are running, but a published port does not accept connections yet; ` +
+      "the program may still be starting, or may listen on another port or address; " +
+      "a deployment waits for a program only if its service has a health check or a route check",
+  );
+}
+
 /** Returns the note that follows the lines if they show a private address, which visitors may be unable to use. */
 export function privateAddressNote(addresses: readonly Address[], nodes: readonly Node[]): string | undefined {
   const unknown = [...new Set(addresses.flatMap(({ privateNode }) => privateNode ?? []))];

@@ -2,6 +2,7 @@
  * Ends a deployment with what the stack's addresses answer. Nodes try them, since tsctl may have no way there. Nothing
  * here changes the exit status.
  */
+
 import type { Node } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { type AddressAnswer, AddressCheckService } from "../../../api/generated/tswarm/v1/address_check.js";
@@ -19,10 +20,11 @@ import { shortList } from "../../../stacks/compose/warnings.js";
 import type { Invocation } from "../../invocation.js";
 import { detailsText } from "../../render/message.js";
 import { visible } from "../../render/table.js";
+import { printWarnings } from "../../render/warnings.js";
 import { wrap } from "../../render/wrap.js";
 import type { Terminal } from "../../terminal.js";
 import type { Address } from "./address.js";
-import { addressLines, hasFailed, privateAddressNote } from "./lines.js";
+import { addressLines, closedPortWarnings, hasFailed, privateAddressNote } from "./lines.js";
 import { planAddresses } from "./plan.js";
 
 /** Let's Encrypt usually takes a few seconds. */
@@ -60,6 +62,7 @@ export async function reportAddresses(
     const { addresses, nodes } = (await unlessFailed(settledAddresses(look, stack))) ?? NOTHING;
     const answers = await tryAll(look, addresses);
     for (const line of addressLines(addresses, answers)) print(terminal, line);
+    printWarnings(terminal, closedPortWarnings(answers));
     if (hasFailed(answers))
       terminal.writeError(detailsText({ details: [], hints: [["If that lasts", `tsctl why ${stack}`]] }, terminal));
     const note = privateAddressNote(addresses, nodes);

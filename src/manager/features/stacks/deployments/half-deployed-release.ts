@@ -1,4 +1,5 @@
 /** Detects a half-deployed release, which only some services have. It compares the services, whoever wrote them. */
+
 import { isDeepStrictEqual } from "node:util";
 import type { Service } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import { UpdateStatus_UpdateState as UpdateState } from "../../../../api/generated/docker/swarmkit/v1/types.js";
@@ -6,6 +7,7 @@ import type { HalfRelease } from "../../../../api/generated/tswarm/v1/deployment
 import { type Release, Release_State as State } from "../../../../api/generated/tswarm/v1/releases.js";
 import { compareTimes } from "../../../../api/time.js";
 import { hasConverged, isGood } from "../../../../model/stacks/releases.js";
+import { isStoppedByUser } from "../../../../model/stacks/user-stop.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import { serviceName } from "../../../calls/names.js";
 import { matchesRelease, releasedAs, runsOnce } from "../../monitoring/history/release-comparison.js";
@@ -57,6 +59,8 @@ function deploymentIntent(read: StoreReader, releases: readonly Release[]): Rele
     // A retry writes the same specifications as new revisions, so equal content does not make a service old.
     const isOld = same.some((one) => isGood(one) || isDeepStrictEqual(releasedAs(one, name), releasedAs(newest, name)));
     if (isOld && !mayHaveIt && (written.size === 0 || written.has(name))) return "behind";
+    // No update rolls a stopped service back, so it may still have the version of an earlier release that has failed.
+    if (same.length > 0 && isStoppedByUser(service.spec)) return undefined;
     return (isUnchanged || same.length > 0) && !same.some(isGood) ? "ahead" : undefined;
   };
   return { names, sideOf };

@@ -1,0 +1,77 @@
+/** What commands say where their status cannot tell that something is not yet as the user expects. */
+import { join } from "node:path";
+import {
+  AddressAnswer,
+  AddressCheckService,
+  AddressAnswer_Outcome as Outcome,
+} from "../../../src/api/generated/tswarm/v1/address_check.js";
+import { oneLine } from "../../../src/model/text/message-parts.js";
+import type { Storage } from "../host.js";
+import { type File, labelled, pulled, routed } from "./files.js";
+import { answering } from "./programs.js";
+import { scenario } from "./shop.js";
+
+scenario("a port that refuses connections is a warning, and fails no deployment", async (t, shop) => {
+  const { tryPort } = AddressCheckService;
+  let outcome = Outcome.REFUSED;
+  const ports: Storage = {
+    async prepare() {},
+    async start() {},
+    end() {},
+    answer: (path) =>
+      path === tryPort.path
+        ? Promise.resolve(tryPort.responseSerialize(AddressAnswer.fromPartial({ outcome })))
+        : undefined,
+  };
+  for (const host of shop.site.hosts) host.storage = ports;
+  const file: File = { services: { web: { ...pulled("v1"), ports: ["8080:80"] } } };
+  const slow = await shop.deploy(file, "--strict");
+  t.is(slow.status, 0, slow.output);
+  t.regex(slow.output, /refuses connections at .*\ntsctl: warning: the tasks of shop_web are running, but a published/);
+  outcome = Outcome.ANSWERED;
+  t.notRegex((await shop.deploy(file)).output, /warning/);
+});
+
+// No simulated host answers an inspection, although each one is ready.
+scenario("every client warns of the nodes that have not confirmed a changed allow list", async (t, shop) => {
+  const allowing = (list: string): File => ({
+    services: { db: labelled({ ...pulled("v1"), ports: ["5432:5432"] }, { "tswarm.allow-from": list }) },
+  });
+  const warning = /the new tswarm.allow-from of shop_db is stored, but may not be enforced on host1, host2, host3 yet/;
+  t.notRegex((await shop.deploy(allowing("10.0.0.0/8"))).output, warning);
+  const narrowed = await shop.deploy(allowing("10.0.0.0/16"), "--strict");
+  t.is(narrowed.status, 0, narrowed.output);
+  t.regex(narrowed.output, warning);
+  t.notRegex((await shop.deploy(allowing("10.0.0.0/16"))).output, warning);
+  t.regex((await shop.tsctl("stack", "rollback", "--yes", "shop")).output, warning);
+  const file = shop.write("docker.yaml", JSON.stringify(allowing("10.0.0.1")));
+  const docker = shop.site.run("docker", ["stack", "deploy", "-c", file, "shop"]);
+  t.is(await docker.status, 0);
+  t.regex(docker.output(), warning);
+});
+
+scenario("a stopped service that has the image of a failed release is named with that release", async (t, shop) => {
+  const web = (version: string) => {
+    const service = routed(pulled(version), { "tswarm.update.progress-deadline": "10s" });
+    return { ...service, deploy: { ...service.deploy, update_config: { failure_action: "rollback" } } };
+  };
+  const fileOf = (version: string): File => ({
+    "x-tswarm-rollback": false,
+    services: { web: web(version), worker: { image: `worker:${version}` } },
+  });
+  const inProject = (verb: string) => shop.tsctl(verb, "-f", join(shop.site.directory, "shop/compose.yaml"), "worker");
+  const why = async () => oneLine((await shop.tsctl("why", "shop")).output).replace(/\s+/g, " ");
+  for (const version of ["v2", "v3"]) shop.define(version, answering(500));
+  await shop.given(fileOf("v1"));
+  await inProject("stop");
+  t.notRegex((await inProject("start")).output, /warning/);
+  await inProject("stop");
+  t.like(await shop.up(fileOf("v2"), "--images-only"), { status: 1, runs: { web: "v1" } });
+  t.regex(await why(), /only a part of release 2 .* applied to shop_worker, but not to shop_web/);
+  t.like(await shop.up(fileOf("v3"), "web"), { status: 1, runs: { web: "v1" } });
+  t.notRegex(await why(), /part of release 3/);
+  const started = await inProject("start");
+  t.like(started, { status: 0, started: "worker v2" });
+  t.regex(started.output, /warning: service worker starts with the version of release 2, which has failed\n/);
+  t.regex(started.output, /tsctl stack rollback --to 1 shop/);
+});
