@@ -10,6 +10,8 @@ import { kindOf } from "./joined/test-kind.js";
 
 /** The last file that `npm run bundle` writes. */
 const BUNDLED = "build/.npmignore";
+/** What the compiler remembers of the last `npm run build`. */
+const BUILD_RECORDS = ["build/.tsbuildinfo-programs", "build/.tsbuildinfo-tests"];
 
 const modifiedMs = (path: string): number => statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0;
 
@@ -38,7 +40,7 @@ function compileChanges(): boolean {
     // Data is copied only where it is imported.
     .filter(({ path, result }) => path.endsWith(".ts") || existsSync(result));
   // If a change is undone later, the incremental build would leave its result in place.
-  if (changed.length > 0) rmSync("build/.tsbuildinfo", { force: true });
+  if (changed.length > 0) for (const path of BUILD_RECORDS) rmSync(path, { force: true });
   for (const { path, result } of changed) if (!path.endsWith(".ts")) cpSync(path, result);
   const entryPoints = changed.map(({ path }) => path).filter((path) => path.endsWith(".ts"));
   try {

@@ -24,7 +24,7 @@ function sources() {
     const path = join(root, name);
     if (!existsSync(path)) continue;
     for (const file of statSync(path).isDirectory() ? filesIn(path) : [path]) {
-      if (file.startsWith(generated) || !/\.(tsx?|css|proto|json)$|generate-api\.mjs$/.test(file)) continue;
+      if (file.startsWith(generated) || !/\.(tsx?|css|proto|json)$|\/(build|generate-api)\.mjs$/.test(file)) continue;
       const { size, mtimeMs } = statSync(file);
       lines.push(`${file} ${size} ${mtimeMs}`);
     }

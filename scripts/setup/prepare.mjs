@@ -49,17 +49,11 @@ function installDependencies(...flags) {
   run("npm", "ci", "--include=dev", "--ignore-scripts", "--no-audit", "--no-progress", "--loglevel=error");
 }
 
-/** Makes the same programs as `npm run build`, but checks no types and compiles no tests. */
 function buildForInstallation() {
   undoSecondInstallation();
   keepOnlyBuildTools();
   installDependencies("--some");
-  // tsc and esbuild are Go programs, which then collect their garbage less often.
-  env.GOGC = "400";
-  run(process.execPath, "scripts/generate-api.mjs");
-  run("tsc", "-p", "scripts/setup/tsconfig.programs.json");
-  run("tsc", "-p", "scripts/setup/tsconfig.declarations.json");
-  run("npm", "run", "--silent", "bundle");
+  run(process.execPath, "scripts/build.mjs", "--installation");
 }
 
 function buildEverything() {
