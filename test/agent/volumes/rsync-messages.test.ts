@@ -1,7 +1,9 @@
+import { constants } from "node:os";
 import test from "ava";
 import { RsyncMessages } from "../../../src/agent/volumes/transfer/rsync-messages.js";
 
-const TRUNCATED = 'rsync: [sender] read errors mapping "/volume/h7": No data available (61)';
+/** The number is 61 on Linux, and another on macOS. */
+const TRUNCATED = `rsync: [sender] read errors mapping "/volume/h7": No data available (${constants.errno.ENODATA})`;
 const OUT_OF_STEP = "Invalid packet at end of run (21) [sender]";
 const FULL = 'rsync: [receiver] write failed on "/f" (in volume): No space left on device (28)';
 const CLOSED = "rsync: connection unexpectedly closed (0 bytes received so far) [sender]";
