@@ -2,7 +2,7 @@
 # Prepares a machine for the demo and the tests, starting from a Debian 12 with nothing but Node and npm. It installs only what is missing, and may
 # run again or concurrently.
 #
-#   setup.sh build    the npm packages and the build; only this mode needs no root
+#   setup.sh build    the npm packages and the build; only this mode needs neither root nor Linux, so it keeps to bash 3.2
 #   setup.sh run      what tswarmd needs, and the demo with --processes
 #   setup.sh demo     that, and a Docker Engine; where none can be installed it goes on without
 #   setup.sh migrate  what the demo with --migrate needs: a Docker Engine and PostgreSQL
@@ -13,6 +13,8 @@
 #   setup.sh engines  what the tests need, and what prepares other engines and boots Debian's kernel
 #   setup.sh systems  what the tests need, and what boots whole machines
 #   setup.sh ipvs     what the demo with --ipvs needs, with User-Mode Linux where the kernel has no IPVS
+#
+# With --types after the mode, it also checks the types while packages are installed, and leaves the result to its caller: see check_types.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/setup/system-path.sh
@@ -26,17 +28,18 @@ fail() {
 mode="${1:-test}"
 case $mode in build | run | demo | migrate | ipvs | test | promises | soak | replication | engines | systems) ;; *) fail "unknown mode \"$mode\": use build, run, demo, migrate, ipvs, test, promises, soak, replication, engines or systems" ;; esac
 
-[ "$(uname -s)" = Linux ] || fail "tswarm runs on Linux; this is $(uname -s)"
+[ "$mode" = build ] || [ "$(uname -s)" = Linux ] ||
+  fail "tswarm runs on Linux, and this is $(uname -s): only \"npm run test:unit\" can run here"
 [ "$mode" = build ] || [ "$(id -u)" = 0 ] ||
   fail "must run as root to create namespaces and install packages: use sudo, or \"npm run test:unit\""
 command -v node >/dev/null || fail "node not found in PATH; install Node 20.19 or later"
 command -v npm >/dev/null || fail "npm not found in PATH; it comes with Node"
 node scripts/setup/check-node.cjs
 
-# A lock serializes concurrent runs; the later ones then find nothing to do.
+# A lock serializes concurrent runs; the later ones then find nothing to do. macOS has no flock.
 mkdir -p build
 exec 9>build/.setup.lock
-if ! flock --nonblock 9; then
+if command -v flock >/dev/null && ! flock --nonblock 9; then
   say "waiting for another setup in this directory"
   flock 9
 fi
@@ -193,15 +196,20 @@ build() {
   if node scripts/setup/build-state.mjs; then
     say "the build is up to date"
   else
-    say "building"
-    node scripts/setup/build-state.mjs --building
     npm run --silent build </dev/null || fail "the build failed"
-    node scripts/setup/build-state.mjs --built
   fi
 }
 
+check_types() {
+  say "checking the types"
+  if npm run --silent typecheck </dev/null >build/types.log 2>&1; then touch build/.types-correct; fi
+}
+
 # The build needs none of Debian's packages, so both take a core each. After a failure the build is awaited, so that nothing keeps running.
-build &
+{
+  build
+  [ "${2:-}" != --types ] || check_types
+} &
 building=$!
 trap wait EXIT
 

@@ -3,5 +3,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 bash scripts/setup.sh build </dev/null
+. scripts/report/results.sh
 files="$(node build/scripts/joined/join-tests.js unit)"
-TEST_FILES="$files" exec node_modules/.bin/ava --timeout=5m "$@"
+TEST_FILES="$files" run_ava unit --timeout=5m "$@"
+finish

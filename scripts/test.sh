@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
 # Sets the machine up, runs tests, and checks that nothing is left on the machine. The last line is "N passed, N failed".
+# TEST_VERBOSE=1 shows all of AVA's output, and not only the progress and the failures.
 #
 #   test.sh           npm test: its suites on this host's kernel, and the kernel suites on User-Mode Linux too. It also checks that some kernel ran
-#                     each test, and that the sources are tidy
+#                     each test, the types, and that the sources are tidy
 #   test.sh promises  npm run test:promises
 #   test.sh FILE…     only these test files, without the set-up and the checks: see test-files.ts
 set -euo pipefail
@@ -10,7 +11,11 @@ cd "$(dirname "$0")/.."
 . scripts/setup/system-path.sh
 mode="${1:-test}"
 case $mode in
-test | promises) bash scripts/setup.sh "$mode" </dev/null ;;
+test)
+  rm -f build/.types-correct
+  bash scripts/setup.sh test --types </dev/null
+  ;;
+promises) bash scripts/setup.sh promises </dev/null ;;
 -*)
   echo "test: name a file before $mode, such as test/raft/core/log.test.ts" >&2
   exit 2
@@ -22,10 +27,9 @@ case "$*" in "" | test | promises) ;; *) exec node build/scripts/test-files.js "
 
 # Marks every process that the tests start; the leak check looks for it.
 TSWARM_TEST_RUN="run-$$-$(date +%s)"
-work="$(mktemp -d "$PWD/build/run-XXXXXX")"
 export TSWARM_TEST_RUN
 export TEST_SEED="${TEST_SEED:-1}"
-trap 'rm -rf "$work"' EXIT
+. scripts/report/results.sh
 
 # Node reads these certificates at each of its thousand starts here. npm alone leaves this machine, and takes them, with Node's own, from a file.
 if [ -r "${NODE_EXTRA_CA_CERTS:-}" ] && [ -z "${npm_config_cafile:-}" ]; then
@@ -35,44 +39,12 @@ if [ -r "${NODE_EXTRA_CA_CERTS:-}" ] && [ -z "${npm_config_cafile:-}" ]; then
   unset NODE_EXTRA_CA_CERTS
 fi
 
-passed=0
-failed=0
-check() { # name, command…: one more result
-  local name="$1"
-  shift
-  if "$@" >"$work/check" 2>&1; then
-    passed=$((passed + 1))
-    echo "  ✔ $name"
-  else
-    failed=$((failed + 1))
-    echo "  ✘ $name"
-    sed 's/^/      /' "$work/check"
-  fi
-}
-count() { # log, pattern: the number in AVA's summary, 0 when it has no such line
-  sed -nE "s/^  ([0-9]+) $2\$/\1/p" "$1" | tail -n 1 | grep . || echo 0
-}
 run_series() { # a series of scripts/series/list.ts, flags of AVA…
-  local log="build/$1.log" status=0 failures=0 kind
-  TEST_SERIES="$1" node_modules/.bin/ava "${@:2}" </dev/null 2>&1 | tee "$log" || status=$?
-  # AVA says how many passed only when all did.
-  passed=$((passed + $(grep -cE '^  ✔ ' "$log" || true)))
-  for kind in 'tests? failed' 'uncaught exceptions?' 'unhandled rejections?' 'tests? skipped' 'tests? todo' 'known failures?'; do
-    failures=$((failures + $(count "$log" "$kind")))
-  done
-  # A test that says what the machine lacks is neither passed nor failed: see test/skip-without.ts.
-  failures=$((failures - $(sed -nE '/^  - \[skip\] .* \(this machine lacks .*\)$/p' "$log" | tee -a "$work/skipped" | wc -l)))
-  if [ "$status" != 0 ] && [ "$failures" = 0 ]; then
-    echo "  ✘ ava exited with status $status, but no test failed:"
-    # A worker that crashes after its last test is reported where it happens, thousands of lines above.
-    grep -E -A 8 '^  ✘ [^[]' "$log" | sed 's/^/      /' || true
-    failures=1
-  fi
-  failed=$((failed + failures))
-  echo
+  TEST_SERIES="$1" run_ava "$@"
 }
 
 run_test() {
+  check "the types are correct" sh -c 'cat build/types.log && [ -e build/.types-correct ]'
   export TSWARM_KERNEL_RECORDS="$work/records"
   mkdir "$TSWARM_KERNEL_RECORDS"
   local files
@@ -98,10 +70,6 @@ main() {
   node build/test/leaks/leaks.js remember "$work/before"
   "run_$mode"
   check "nothing is left on the machine" node build/test/leaks/leaks.js compare "$work/before"
-  cat "$work/skipped"
-  echo
-  echo "$passed passed, $failed failed"
-  [ "$failed" = 0 ]
-  exit
+  finish
 }
 main

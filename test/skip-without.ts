@@ -1,7 +1,7 @@
 import test, { type ExecutionContext } from "ava";
 
 /**
- * Returns what declares a test as skipped, for a machine that lacks something. scripts/test.sh lists such tests, and counts them as neither passed
+ * Returns what declares a test as skipped, for a machine that lacks something. scripts/report lists such tests, and counts them as neither passed
  * nor failed; any other skipped test fails the run. Tests of the kernel name their needs to test/kernel/kernel-test.ts instead.
  */
 export function skipWithout(

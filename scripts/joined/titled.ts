@@ -51,7 +51,10 @@ export async function joinFiles(files: readonly JoinedFile[]): Promise<void> {
 /** Resolves when the tests that AVA has started so far have ended, with their teardown. */
 let ended: Promise<unknown> | undefined;
 
-/** AVA starts all tests at once, in this order, and each waits for its turn. The durations that it prints include that. */
+/**
+ * AVA starts all tests at once, in this order, and each waits for its turn. Its durations include that wait, so
+ * scripts/report leaves them out.
+ */
 function declareFile(name: string, declarations: readonly Declaration[]): void {
   const all = (kind: Kind) => declarations.filter((one) => one.kind === kind);
   const fullTitle = (title: string) => [...name.split("/"), title].join(" › ");
