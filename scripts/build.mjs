@@ -7,7 +7,7 @@ import { join, resolve } from "node:path";
 const root = resolve(import.meta.dirname, "..");
 const isInstallation = process.argv.includes("--installation");
 // tsc and esbuild are Go programs. They collect their garbage seldom until they come near this limit, which is then no error but costs time.
-const env = { GOGC: "400", GOMEMLIMIT: "1400MiB", ...process.env };
+const env = { GOGC: "400", GOMEMLIMIT: "1100MiB", ...process.env };
 
 function run(command, ...args) {
   const { status, signal, error } = spawnSync(command, args, {
