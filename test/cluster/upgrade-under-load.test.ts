@@ -1,63 +1,11 @@
 /** Upgrades a cluster of the latest release under load, with a project of `tsctl up` that must stay as it is. */
-
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
-import test, { type ExecutionContext } from "ava";
-import type { Cluster } from "../../scripts/fabric/cluster.js";
-import { oneLine } from "../../src/model/text/message-parts.js";
-import { start } from "../cli/run.js";
+import test from "ava";
 import { upgradeUnderLoad } from "./upgrade-under-load.js";
-import { running, tasks } from "./with-cluster.js";
+import { deployProject } from "./upgraded-project.js";
 
-const RELEASE = "088627d5";
-const UP = ["up", "--resolve-image", "never", "--verify", "0s"];
-
-/** Writes a project with a volume, a file that stays in place, and a folder that travels. @returns its folder */
-function writeProject({ directory }: Cluster): string {
-  const folder = join(directory, "notes");
-  mkdirSync(join(folder, "conf"), { recursive: true });
-  writeFileSync(join(folder, "conf/app.conf"), "conf\n");
-  writeFileSync(join(folder, "db.json"), "ann\n");
-  const app = { image: "web:1", volumes: ["data:/data", "./db.json:/db.json", "./conf:/conf:ro"] };
-  writeFileSync(join(folder, "compose.yaml"), JSON.stringify({ services: { app }, volumes: { data: {} } }));
-  return folder;
-}
-
-/** That leader does not know cancellations, so tsctl interrupts the deployment and undoes it. */
-async function cancelDeployment(t: ExecutionContext, cluster: Cluster): Promise<void> {
-  const file = join(cluster.directory, "stuck.yaml");
-  const app = { image: "web:1", deploy: { placement: { constraints: ["node.hostname==none"] } } };
-  writeFileSync(file, JSON.stringify({ services: { app } }));
-  const flags = ["--resolve-image", "never", "--rollback-on-failure", "-c", file];
-  const client = start(["-s", cluster.socket, "stack", "deploy", ...flags, "stuck"]);
-  t.teardown(() => client.signal("SIGKILL"));
-  await client.untilError("app: 0 of 1");
-  client.signal("SIGTERM");
-  const { status, stderr } = await client.outcome;
-  t.is(status, 143, stderr);
-  t.regex(oneLine(stderr), /the stack was rolled back\n$/);
-  t.notRegex(cluster.control(["service", "ls"]), /stuck_app/);
-}
-
-test(`an upgrade from ${RELEASE} restarts no task and fails no request`, async (t) => {
-  await upgradeUnderLoad(t, RELEASE, {
-    reloads: 1,
+test("an upgrade from 8e0b8e6f restarts no task and fails no request", (t) =>
+  upgradeUnderLoad(t, "8e0b8e6f", {
+    reloads: 0,
     signal: "SIGUSR2",
-    async prepare({ cluster, releasedTsctl, tsctl }) {
-      const folder = writeProject(cluster);
-      const up = ["-f", join(folder, "compose.yaml"), ...UP];
-      await Promise.all([releasedTsctl(...up), cancelDeployment(t, cluster)]);
-      const inApp = (script: string) =>
-        cluster.control(["exec", running(cluster, "notes_app")[0]!.id, "sh", "-c", script]);
-      inApp("echo row >/data/rows");
-      const taskIds = () => tasks(cluster, "notes_app").map(({ id }) => id);
-      const before = taskIds();
-      return async () => {
-        t.regex(await tsctl(...up), /the stack notes is up to date/);
-        t.deepEqual(taskIds(), before);
-        t.is(inApp("cat /conf/app.conf /data/rows /db.json; echo bob >>/db.json"), "conf\nrow\nann\n");
-        t.is(readFileSync(join(folder, "db.json"), "utf8"), "ann\nbob\n");
-      };
-    },
-  });
-});
+    prepare: (site) => deployProject(t, site),
+  }));

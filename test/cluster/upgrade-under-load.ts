@@ -23,13 +23,19 @@ const REQUESTS = 60;
 /** Runs on host1, and fails unless the command succeeds. @returns its standard error */
 type Tsctl = (...args: readonly string[]) => Promise<string>;
 
+export interface Site {
+  readonly cluster: Cluster;
+  readonly releasedTsctl: Tsctl;
+  readonly tsctl: Tsctl;
+}
+
 interface Upgrade {
   /** How often the upgrade reloads each proxy, because its configuration differs. */
   readonly reloads: number;
   /** What stops the daemons. A release that knows SIGUSR2 announces its restart, as in an upgrade of its package. */
   readonly signal: "SIGTERM" | "SIGUSR2";
   /** Runs under the release. @returns a check for the upgraded cluster */
-  prepare?(site: { cluster: Cluster; releasedTsctl: Tsctl; tsctl: Tsctl }): Promise<() => Promise<void>>;
+  prepare?(site: Site): Promise<() => Promise<void>>;
 }
 
 export async function upgradeUnderLoad(
