@@ -13,7 +13,7 @@ import { DeveloperCluster } from "../../scripts/fabric/developer-cluster.js";
 import { BUILD } from "../../scripts/fabric/programs.js";
 import { STEADY_LEADER } from "../cluster/with-cluster.js";
 import { slowTest } from "../slow-test.js";
-import { PROJECT, sourceText } from "../sources.js";
+import { PROJECT, projectFiles, sourceText } from "../sources.js";
 
 type Variables = Readonly<Record<string, string>>;
 
@@ -85,8 +85,12 @@ async function checkRelease(t: ExecutionContext, version: string, subject: strin
   t.regex((await bed.succeed("tsctl up --no-build")).stderr, /nothing to change/);
 }
 
-test("actionlint accepts the workflow for GitHub", (t) => {
-  t.like(spawnSync(join(BUILD, "actionlint"), [GITHUB], { cwd: PROJECT, encoding: "utf8" }), { stdout: "", status: 0 });
+test("actionlint accepts the example for GitHub, and the repository's own workflows", (t) => {
+  const workflows = [GITHUB, ...projectFiles(".github/workflows")];
+  t.like(spawnSync(join(BUILD, "actionlint"), workflows, { cwd: PROJECT, encoding: "utf8" }), {
+    stdout: "",
+    status: 0,
+  });
 });
 
 slowTest("the workflow for GitHub deploys a push", async (t) => {
