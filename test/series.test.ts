@@ -58,11 +58,11 @@ test("without ../shared and the history, the tests that need them are left out, 
     leftOut.map(({ reason }) => reason),
     [
       ...Object.keys(NEED_SHARED).map((folder) => `../shared/${folder} is absent`),
-      "this clone lacks the commit 088627d5",
+      "this clone lacks the commit 8e0b8e6f",
     ],
   );
   t.deepEqual(select("timed", project).leftOut, [
-    { names: ["cluster/upgrade-under-load"], reason: "this clone lacks the commit 088627d5" },
+    { names: ["cluster/upgrade-under-load"], reason: "this clone lacks the commit 8e0b8e6f" },
   ]);
   t.deepEqual(
     [...names, ...leftOut.flatMap((one) => one.names)].sort(),

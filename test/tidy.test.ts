@@ -1,21 +1,32 @@
 /** Checks rules that hold for all files of the repository: their size and type, dependencies, and words of unfinished work. */
-import { statSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { readMovedExports } from "../scripts/compat/moved-exports.js";
 import { BUNDLES } from "../src/host/installation.js";
-import { importsOf, PROJECT, projectFiles, sourceText } from "./sources.js";
+import { importsOf, PROJECT, sourceText } from "./sources.js";
 
 const MAX_BLOB_BYTES = 1 << 20;
 const KNOWN_TYPES =
-  /\.(tsx?|c|css|png|svg|[cm]js|json|md|proto|sh|bin|hex|txt|pem|yml|yaml|cnf|service|path)$|(^|\/)(LICENSE|Dockerfile|\.gitignore|\.npmrc|\.ci\/run|\.gitattributes)$/;
+  /\.(tsx?|c|css|png|svg|[cm]js|json|md|proto|sh|bin|hex|txt|pem|yml|yaml|cnf|service|path)$|(^|\/)(LICENSE|Dockerfile|\.gitignore|\.npmrc|\.ci\/run|\.gitattributes|\.editorconfig)$/;
+/** Recordings, and the programs that reproduce faults of networks. */
+const KNOWN_IN_TESTS = /^test\/data\/.*\.(tgz|tar\.gz)$|^test\/cluster\/network-faults\/.*\.py$/;
 
-const files = projectFiles();
+/** Returns the files that are committed or that `git add` would take, and so none that the user's git ignores. */
+function filesOfGit(): readonly string[] {
+  const list = ["ls-files", "-z", "--cached", "--others", "--exclude-standard", "--deduplicate"];
+  return execFileSync("git", list, { cwd: PROJECT, encoding: "utf8", maxBuffer: 1 << 24 })
+    .split("\0")
+    .filter((path) => path !== "" && existsSync(join(PROJECT, path)));
+}
+
+const files = filesOfGit();
 const code = files.filter((path) => /\.(tsx?|css|[cm]js|sh)$/.test(path));
 
 test("no stray blobs: every file is of a known type, and none is large", (t) => {
   t.deepEqual(
-    files.filter((path) => !KNOWN_TYPES.test(path)),
+    files.filter((path) => !KNOWN_TYPES.test(path) && !KNOWN_IN_TESTS.test(path)),
     [],
     "unknown types",
   );
@@ -80,6 +91,15 @@ test("dependencies are pinned exactly", (t) => {
 test("package.json lists its files without patterns, with which npm 12 takes minutes to install", (t) => {
   const { files } = JSON.parse(sourceText("package.json")) as { files: readonly string[] };
   t.notRegex(files.join("\n"), /[*?![{]/);
+});
+
+test(".editorconfig agrees with the formatter", (t) => {
+  const { indentStyle, indentWidth, lineWidth } = JSON.parse(sourceText("biome.json")).formatter;
+  const first = (key: string) => new RegExp(`^${key} = (.*)$`, "m").exec(sourceText(".editorconfig"))?.[1];
+  t.deepEqual(
+    ["indent_style", "indent_size", "max_line_length"].map(first),
+    [indentStyle, indentWidth, lineWidth].map(String),
+  );
 });
 
 /** The patterns are written so that they do not match this file. */

@@ -24,6 +24,8 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "cluster/vpn-clients",
     "cluster/work-counts",
     "daemon/recorded-import",
+    "daemon/released-images",
+    "daemon/released-projects",
     "daemon/released-stack",
     "daemon/released-state",
     "https/first-application",
@@ -41,6 +43,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
   /** `npm run soak`: long tests of whole clusters. */
   soak: [
     "agent/ingress/released-proxy",
+    "agent/mesh/older-mesh",
     "agent/volumes/transfer-upgrade",
     "backups/*",
     "cluster/address-change",
@@ -179,11 +182,9 @@ export const DEEPER: readonly string[] = [
   "up/takeover-watch",
 ];
 
-/** The files that read a folder of `../shared`, by that folder. Recordings have private keys, so they are kept beside the repository. */
+/** The files that read a folder of `../shared`, by that folder. What is there contains programs of others, so it is kept beside the repository. */
 export const NEED_SHARED: Readonly<Record<string, readonly string[]>> = {
-  faults: ["cluster/network-faults"],
-  released: ["daemon/released-stack", "daemon/released-state"],
-  "wire/docker-29": ["daemon/recorded-import", "migrate/docker-state/recorded", "migrate/docker-state/recorded-leader"],
+  released: ["daemon/released-images"],
 };
 
 /** The files that build an earlier release from the repository's history, by its commit. A shallow clone lacks it. */
@@ -211,15 +212,22 @@ export const NEED_COMMIT: Readonly<Record<string, readonly string[]>> = {
   ],
   "9a3bfbf0": ["cluster/full-upgrade", "up/older-cluster"],
   "088627d5": [
-    "agent/mesh/released-mesh",
-    "cluster/upgrade-under-load",
+    "agent/mesh/older-mesh",
+    "cluster/older-upgrade-under-load",
     "simulation-deployments/projects/many-seeds",
     "up/earlier-clients-released",
     "up/host-engine",
     "up/neighbours",
     "up/older-cluster",
   ],
-  "8e0b8e6f": ["backups/single-files", "cluster/rejected-root", "up/earlier-clients-released", "up/team-earlier"],
+  "8e0b8e6f": [
+    "agent/mesh/released-mesh",
+    "cluster/upgrade-under-load",
+    "backups/single-files",
+    "cluster/rejected-root",
+    "up/earlier-clients-released",
+    "up/team-earlier",
+  ],
 };
 
 /** What takes longest begins first: begun last, it would run alone while the other cores have nothing to do. */

@@ -1,13 +1,14 @@
 /** Tests four faults of real networks, each of which a script reproduces on every node of a cluster. */
 import { execFile } from "node:child_process";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { promisify } from "node:util";
 import test from "ava";
 import type { Cluster } from "../../scripts/fabric/cluster.js";
 import { inNamespaceCommand } from "../../scripts/fabric/host-fabric.js";
+import { PROJECT } from "../sources.js";
 import { withCluster } from "./with-cluster.js";
 
-const FAULTS = resolve(import.meta.dirname, "../../../../shared/faults");
+const FAULTS = join(PROJECT, "test/cluster/network-faults");
 const SETTING = { hosts: ["host1", "host2", "host3"], clients: ["client"] };
 const SERVER = 'require("http").createServer((q, r) => r.end("hello")).listen(80)';
 /** The delay of the response, which exceeds the kernel's default of one minute for tracking a half-closed connection. */

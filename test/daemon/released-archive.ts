@@ -1,10 +1,9 @@
-/** What a release has stored, and what its tsctl printed. It has private keys, so it is kept beside the repository. */
+/** What a release has stored, and what its tsctl printed. test/data/released/README.md describes the archives. */
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ExecutionContext } from "ava";
 import { writeShiftedPrograms } from "../../scripts/fabric/shifted-clock.js";
-import { PROJECT } from "../sources.js";
 import { temporaryDirectory } from "../temporary-directory.js";
 
 export type Row = Readonly<Record<string, unknown>>;
@@ -15,10 +14,11 @@ export class ReleasedArchive {
   /**
    * Unpacks an archive for a serial test. Its certificates, tokens, silences and events expire, so for the daemons
    * that the test starts, and for `node` and `curl`, it is a minute after the archive's last file was written.
+   * @param file the archive
    */
-  static unpack(t: ExecutionContext, commit: string): ReleasedArchive {
+  static unpack(t: ExecutionContext, file: string): ReleasedArchive {
     const folder = temporaryDirectory(t);
-    execFileSync("tar", ["-xzf", join(PROJECT, "../shared/released", commit, "state.tgz"), "-C", folder]);
+    execFileSync("tar", ["-xzf", file, "-C", folder]);
     // A state folder has a link to its agent's pid in /proc, which a recursive `readdirSync` would follow.
     const seconds = execFileSync("find", [folder, "-type", "f", "-printf", "%Ts "], { encoding: "utf8" }).split(" ");
     const programs = temporaryDirectory(t);

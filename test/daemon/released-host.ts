@@ -4,12 +4,16 @@ import { join } from "node:path";
 import type { ExecutionContext } from "ava";
 import { Cluster } from "../../scripts/fabric/cluster.js";
 import { makeImage } from "../../scripts/fabric/image.js";
+import { untilSeen } from "../../scripts/fabric/poll.js";
 import { BUILD, DAEMON } from "../../scripts/fabric/programs.js";
 import { running } from "../cluster/with-cluster.js";
 import { release } from "../deployments/registry-bed.js";
 import { ReleasedArchive, type Row } from "./released-archive.js";
+import { archiveOf } from "./released-list.js";
 
 export const HOST = "h1";
+/** Another machine in the same network, without a daemon. */
+export const NEIGHBOUR = "neighbour";
 export const DASHBOARD_PORT = 9443;
 
 interface Start {
@@ -17,6 +21,10 @@ interface Start {
   readonly isRestored?: boolean;
   /** The engine is empty but for the image `bb:1`. */
   readonly hasEngine?: boolean;
+  /** The archive, if it is not the repository's. */
+  readonly file?: string;
+  /** The folders of the archive that were in /srv. */
+  readonly projects?: readonly string[];
 }
 
 export class ReleasedHost {
@@ -29,10 +37,10 @@ export class ReleasedHost {
   static async start(
     t: ExecutionContext,
     commit: string,
-    { isRestored, hasEngine = true }: Start = {},
+    { isRestored, hasEngine = true, file = archiveOf(commit), projects = [] }: Start = {},
   ): Promise<ReleasedHost> {
     t.timeout(600_000);
-    const archive = ReleasedArchive.unpack(t, commit);
+    const archive = ReleasedArchive.unpack(t, file);
     const targets = ["backup", "archive"].filter((name) => existsSync(archive.path(name)));
     // The machine only lends the mount points: the host has mounts of its own.
     for (const path of ["/srv", ...targets.map((name) => `/run/${name}`)])
@@ -40,6 +48,7 @@ export class ReleasedHost {
     const cluster = Cluster.prepare({
       tag: `${isRestored ? "b" : "s"}${commit[0]}${process.pid % 10_000}`,
       hosts: [HOST],
+      clients: [NEIGHBOUR],
       subnet: "10.77.0",
       engines: hasEngine ? {} : undefined,
       timeoutMs: 120_000,
@@ -55,6 +64,7 @@ export class ReleasedHost {
     for (const name of targets) cluster.run(HOST, ["mount", "--bind", archive.path(name), `/run/${name}`]);
     // The stack of 2b5ef5b7 has a bind mount there.
     cluster.run(HOST, ["mount", "-t", "tmpfs", "-o", "mode=755", "srv", "/srv"]);
+    for (const name of projects) cluster.run(HOST, ["cp", "--archive", archive.path(name), "/srv"]);
     const stateDir = join(cluster.directory, HOST);
     const backup = ["--repository", "/run/backup", "--key-file", archive.path("recovery.key")];
     if (isRestored) cluster.run(HOST, [DAEMON, "restore", "-d", stateDir, ...backup]);
@@ -87,5 +97,16 @@ export class ReleasedHost {
 
   inTask(service: string, ...command: readonly string[]): string {
     return this.cluster.control(["exec", running(this.cluster, service)[0]!.id, "--", ...command]);
+  }
+
+  async untilPrints(service: string, script: string, wanted: RegExp): Promise<void> {
+    const run = () => this.cluster.outcome(["exec", service, "--", "sh", "-c", script]);
+    const options = { ...this.cluster.polling, intervalMs: 1000 };
+    await untilSeen(`${script} prints ${wanted} in ${service}`, run, ({ stdout }) => wanted.test(stdout), options);
+  }
+
+  /** Returns a file of a volume's newest backup. */
+  fetched(volume: string, path: string, ...flags: readonly string[]): string {
+    return this.cluster.control(["backup", "fetch", ...flags, volume, path, "-"]);
   }
 }

@@ -8,6 +8,7 @@ import { BUILD, DAEMON } from "../../scripts/fabric/programs.js";
 import { tsctlNow } from "../../scripts/fabric/tsctl.js";
 import { type DaemonHost, DaemonHosts } from "./daemon-host.js";
 import { ReleasedArchive, type Row } from "./released-archive.js";
+import { archiveOf } from "./released-list.js";
 
 /** The keys of `node ls` that follow the running daemon and its engine. */
 const CURRENT_NODE_KEYS = ["version", "engine", "engineProblem"];
@@ -15,7 +16,7 @@ const CURRENT_NODE_KEYS = ["version", "engine", "engineProblem"];
 /** Starts the daemon, without an engine, and waits until both replicas of a process service run and its published port answers. */
 async function open(t: ExecutionContext, release: string, service: string, port: number) {
   t.timeout(300_000);
-  const archive = ReleasedArchive.unpack(t, release);
+  const archive = ReleasedArchive.unpack(t, archiveOf(release));
   const { hosts } = new DaemonHosts(t, `r${release[0]}`, 2, "nobody", DAEMON, "10.77.0");
   const [node, client] = hosts as readonly [DaemonHost, DaemonHost];
   renameSync(archive.path("h1/state"), node.stateDir);

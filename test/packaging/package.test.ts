@@ -1,11 +1,12 @@
 /** Tests the package's text files. lifecycle.test.ts builds a whole package. */
 import { execFileSync, spawnSync } from "node:child_process";
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { readdirSync, statSync, writeFileSync } from "node:fs";
+import { basename, join } from "node:path";
 import test from "ava";
 import { debianChangelog, mailDate } from "../../src/packages/changelog.js";
 import { controlText } from "../../src/packages/deb.js";
-import { PROJECT } from "../sources.js";
+import { RECIPE_FILE, type Recipe } from "../../src/packages/recipe.js";
+import { PROJECT, projectFiles, sourceText } from "../sources.js";
 import { temporaryDirectory } from "../temporary-directory.js";
 
 const FACTS = {
@@ -42,4 +43,27 @@ test("an option that is not known gets one line and the usage", (t) => {
   const { status, stderr } = spawnSync(process.execPath, [program, "--formt", "tar"], { encoding: "utf8" });
   t.is(status, 2);
   t.regex(stderr, /^package: Unknown option '--formt'.*\nusage: npm run package -- .*\n$/);
+});
+
+test("no package has the tests' recordings, which contain private keys, or their programs", (t) => {
+  const recorded = ["test/data/released", "test/data/docker-29", "test/cluster/network-faults"].flatMap((folder) =>
+    projectFiles(folder),
+  );
+  const names = new Set(recorded.map((path) => basename(path)).filter((name) => name !== "README.md"));
+  const ofTests = (paths: readonly string[]) =>
+    paths.filter((path) => /(^|\/)test\//.test(path) || names.has(basename(path)));
+
+  const { files } = JSON.parse(sourceText("package.json")) as { files: readonly string[] };
+  const below = (path: string): readonly string[] =>
+    statSync(join(PROJECT, path)).isDirectory()
+      ? readdirSync(join(PROJECT, path), { recursive: true, encoding: "utf8" }).map((one) => join(path, one))
+      : [path];
+  t.deepEqual(ofTests(files.flatMap(below)), [], "the npm package");
+
+  const { code, texts, templates } = JSON.parse(sourceText(join("build", RECIPE_FILE))) as Recipe;
+  t.deepEqual(
+    ofTests([...code, ...Object.keys({ ...texts, ...templates })]),
+    [],
+    "the deb, the rpm and the tar archive",
+  );
 });

@@ -1,4 +1,4 @@
-/** The swarm folders that were recorded from Docker Engine 29.7.2. They have private keys, so they are kept beside the repository. */
+/** The swarm folders that were recorded from Docker Engine 29.7.2. test/data/docker-29/README.md describes them. */
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync, statSync } from "node:fs";
@@ -10,7 +10,7 @@ import { temporaryDirectory } from "../../temporary-directory.js";
 export type Recording = "plain" | "locked" | "single" | "worker";
 
 export function recordedPath(name: Recording, file: string): string {
-  return join(PROJECT, "../shared/wire/docker-29", name, file);
+  return join(PROJECT, "test/data/docker-29", name, file);
 }
 
 export function recordedKey(): string {
