@@ -1,5 +1,6 @@
 /** The host on which a release ran its stack, with copies of its backup targets. */
-import { existsSync, mkdirSync, renameSync, rmdirSync } from "node:fs";
+import { execFileSync, spawnSync } from "node:child_process";
+import { closeSync, existsSync, mkdirSync, openSync, renameSync, rmdirSync } from "node:fs";
 import { join } from "node:path";
 import type { ExecutionContext } from "ava";
 import { Cluster } from "../../scripts/fabric/cluster.js";
@@ -15,6 +16,26 @@ export const HOST = "h1";
 /** Another machine in the same network, without a daemon. */
 export const NEIGHBOUR = "neighbour";
 export const DASHBOARD_PORT = 9443;
+
+/** The folders of backup targets, in an archive and in /run. */
+const TARGETS = ["backup", "archive"];
+
+/**
+ * The machine only lends the mount points: the host has mounts of its own. Removing one would detach it from the hosts
+ * of other test files too. So each test holds a shared lock, and the last one removes them.
+ */
+function lendMountPoints(t: ExecutionContext): void {
+  if (mkdirSync("/srv", { recursive: true })) t.teardown(() => rmdirSync("/srv"));
+  const lock = openSync("/run", "r");
+  execFileSync("flock", ["--shared", "0"], { stdio: [lock, "ignore", "inherit"] });
+  const paths = TARGETS.map((name) => `/run/${name}`);
+  for (const path of paths) mkdirSync(path, { recursive: true });
+  t.teardown(() => {
+    const isLast = spawnSync("flock", ["--exclusive", "--nonblock", "0"], { stdio: [lock] }).status === 0;
+    if (isLast) spawnSync("rmdir", paths);
+    closeSync(lock);
+  });
+}
 
 interface Start {
   /** Whether the state comes from the release's backup of it, and not from its state directory. */
@@ -41,10 +62,8 @@ export class ReleasedHost {
   ): Promise<ReleasedHost> {
     t.timeout(600_000);
     const archive = ReleasedArchive.unpack(t, file);
-    const targets = ["backup", "archive"].filter((name) => existsSync(archive.path(name)));
-    // The machine only lends the mount points: the host has mounts of its own.
-    for (const path of ["/srv", ...targets.map((name) => `/run/${name}`)])
-      if (mkdirSync(path, { recursive: true })) t.teardown(() => rmdirSync(path));
+    const targets = TARGETS.filter((name) => existsSync(archive.path(name)));
+    lendMountPoints(t);
     const cluster = Cluster.prepare({
       tag: `${isRestored ? "b" : "s"}${commit[0]}${process.pid % 10_000}`,
       hosts: [HOST],
@@ -105,8 +124,10 @@ export class ReleasedHost {
     await untilSeen(`${script} prints ${wanted} in ${service}`, run, ({ stdout }) => wanted.test(stdout), options);
   }
 
-  /** Returns a file of a volume's newest backup. */
-  fetched(volume: string, path: string, ...flags: readonly string[]): string {
-    return this.cluster.control(["backup", "fetch", ...flags, volume, path, "-"]);
+  /** Returns a file of a volume's newest backup. The stored node is ready before its agent has connected again. */
+  async fetched(volume: string, path: string): Promise<string> {
+    const fetch = () => this.cluster.outcome(["backup", "fetch", volume, path, "-"]);
+    const options = { ...this.cluster.polling, intervalMs: 1000 };
+    return (await untilSeen(`${path} of ${volume} is fetched`, fetch, ({ status }) => status === 0, options)).stdout;
   }
 }

@@ -97,7 +97,7 @@ test.serial(
         cluster.controlMeanwhile(["backup", "restore", "--force", volume]),
       ),
     );
-    t.is(host.fetched("shop_old", "rows"), "row\n");
+    t.is(await host.fetched("shop_old", "rows"), "row\n");
     await host.untilPrints(
       "wiki_queue",
       "hostname; cat /data/$(hostname)/messages",

@@ -92,7 +92,7 @@ for (const [commit, check, volume, file] of [
   test.serial(`a state directory of ${commit} opens with its objects, and its volume's backup is read`, async (t) => {
     const host = await ReleasedHost.start(t, commit, { hasEngine: false });
     check(t, host);
-    t.is(host.fetched(volume, file), "row\n");
+    t.is(await host.fetched(volume, file), "row\n");
   });
 }
 
