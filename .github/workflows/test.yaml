@@ -24,7 +24,7 @@ jobs:
       - name: Lint
         run: npm run lint
       - name: Check the types
-        run: npm run build
+        run: npm run typecheck
       - name: Run the unit tests
         run: npm run test:unit
 
