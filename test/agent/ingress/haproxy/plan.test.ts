@@ -145,7 +145,11 @@ test("no value becomes syntax: it is left out and reported, or it is one plain w
   const spoilt = (valid: string) =>
     fc.oneof(
       { arbitrary: fc.constant(valid), weight: 5 },
-      fc.tuple(fc.nat(valid.length), syntax).map(([at, text]) => valid.slice(0, at) + text + valid.slice(at)),
+      fc
+        .tuple(fc.nat(valid.length), syntax)
+        .map(([at, text]) => valid.slice(0, at) + text + valid.slice(at))
+        // That is how an exact path is written.
+        .filter((text) => text !== "/api$"),
     );
   const valid = {
     host: "a.test",
