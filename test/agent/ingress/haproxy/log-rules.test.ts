@@ -147,6 +147,7 @@ for (const detail of ["paths", "refusals"] as const) {
     task.handlers.set("/own", (_, response) => response.writeHead(503).end());
     const request = (url: string) => () => send(proxy, url, { method: "POST" });
     const raw = (headers: string) => () => sendRaw(proxy, `GET / HTTP/1.1\r\nHost: shop.test\r\n${headers}\r\n`);
+    const tooLarge = Number.parseFloat((await proxy.control.version())!) >= 3.1 ? 431 : 400;
     const cases: readonly (readonly [() => Promise<unknown>, number, string, string?])[] = [
       [request("http://shop.test/own"), 503, ""],
       [request("http://tls.test/"), 308, "redirect"],
@@ -155,7 +156,7 @@ for (const detail of ["paths", "refusals"] as const) {
       [request("http://shop.test/api"), 503, "no-task", "no-task api shop.test"],
       [request("http://shop.test/invalid"), 502, "invalid-response", "invalid-response web shop.test"],
       [request("http://shop.test/silent"), 502, "no-response", "no-response web shop.test"],
-      [raw(`Cookie: ${"a".repeat(200_000)}\r\n`), 400, "unreadable-request", "unreadable-request"],
+      [raw(`Cookie: ${"a".repeat(200_000)}\r\n`), tooLarge, "unreadable-request", "unreadable-request"],
       [raw("A: b\r\n".repeat(1000)), 400, "unreadable-request", "unreadable-request"],
       [request("http://gone.test/"), 503, "no-connection", "no-connection gone gone.test"],
     ];

@@ -8,6 +8,7 @@ import { Task } from "./tasks.js";
 import { plain, withRules } from "./wanted.js";
 
 const routes = [plain("shop.test", "web"), withRules(plain("retry.test", "web"), { retries: true })];
+const MAX_TRIES = 50;
 
 async function start(t: ExecutionContext) {
   const web = await Task.start(t, "web");
@@ -24,9 +25,22 @@ async function start(t: ExecutionContext) {
     await send(proxy, `http://${host}`, { agent });
     return agent;
   };
-  const lose = async (fail: (request: IncomingMessage) => unknown, host = "shop.test"): Promise<void> => {
-    web.handlers.set("/fail", fail);
-    await t.throwsAsync(send(proxy, `http://${host}/fail`, { agent: await reusing(host) }));
+  /**
+   * Has the task fail one request on a reused connection. On a busy machine the proxy may have closed the idle one
+   * already, and HAProxy 3.2 would answer a failure on a new one with 502. So the task serves such a request.
+   */
+  const lose = async (fail: (request: IncomingMessage) => unknown): Promise<void> => {
+    const agent = await reusing();
+    const requestsBefore = web.requests;
+    web.handlers.set("/fail", (request, response) =>
+      request.socket.bytesWritten > 0 ? fail(request) : response.end(),
+    );
+    for (let sent = 1; ; sent++) {
+      const reply = await send(proxy, "http://shop.test/fail", { agent }).catch(() => undefined);
+      t.is(web.requests - requestsBefore, sent, "each request is sent once");
+      if (!reply) return;
+      if (reply.status !== 200 || sent === MAX_TRIES) t.fail(`request ${sent} has got the status ${reply.status}`);
+    }
   };
   const untilIdle = () =>
     until("all requests have ended", async () => {
@@ -43,13 +57,16 @@ async function start(t: ExecutionContext) {
 }
 
 test("without retry a request is sent once, and its loss is counted once", async (t) => {
-  const { web, lose, settled } = await start(t);
+  const { web, proxy, reusing, lose, settled } = await start(t);
   await lose(({ socket }) => socket.end());
   await lose(({ socket }) => socket.resetAndDestroy());
-  t.is(web.requests, 4);
   t.deepEqual(await settled(), ["web", "web"]);
   t.deepEqual(await settled(), []);
-  await lose(({ socket }) => socket.end(), "retry.test");
+  web.handlers.set("/fail", ({ socket }) => socket.end());
+  const agent = await reusing("retry.test");
+  // The last repeat has a new connection. After it, HAProxy 3.2 answers 502, and earlier versions close the client's.
+  const outcome = await answerer(proxy, "http://retry.test/fail", { agent }).catch(() => "closed");
+  t.true(outcome === "closed" || outcome === 502, `the outcome is ${outcome}`);
   t.deepEqual(await settled(), [], "a route that has the label");
 });
 
