@@ -7,7 +7,7 @@
 #   setup.sh demo     that, and a Docker Engine; where none can be installed it goes on without
 #   setup.sh migrate  what the demo with --migrate needs: a Docker Engine and PostgreSQL
 #   setup.sh test     that, and what the tests and the bench need
-#   setup.sh promises that, the packages' Node, hosts with sshd, the example applications, and Debian 13's engine and HAProxy
+#   setup.sh promises that, the packages' Node, hosts with sshd, the example applications, Debian 13's engine, and the HAProxy of Debian testing
 #   setup.sh soak     that, and the servers of the long tests
 #   setup.sh replication  a Docker Engine, and the images of the replicated databases
 #   setup.sh engines  what the tests need, and what prepares other engines and boots Debian's kernel
@@ -255,7 +255,7 @@ if [ "$mode" = promises ] || [ "$mode" = soak ]; then
   imaging=$!
   [ "$mode" != promises ] || bash scripts/setup/fetch-engine.sh trixie 9>&-
   bash scripts/setup/fetch-miniflux.sh trixie 9>&-
-  bash scripts/setup/fetch-haproxy.sh 9>&-
+  [ "$mode" != promises ] || bash scripts/setup/fetch-haproxy.sh forky 3.2 9>&-
   bash scripts/setup/fetch-package.sh libfaketime usr/lib 9>&-
   bash scripts/setup/fetch-node.sh >/dev/null 9>&-
 fi
@@ -276,6 +276,7 @@ if [ "$mode" = soak ]; then
   for name in wordpress mosquitto; do bash scripts/setup/fetch-debian-image.sh "test/up/applications/$name" 9>&-; done
   bash scripts/setup/fetch-package.sh prometheus-node-exporter usr/bin/prometheus-node-exporter 9>&-
   bash scripts/setup/fetch-miniflux.sh forky 9>&-
+  bash scripts/setup/fetch-haproxy.sh trixie 3.0 9>&-
   bash scripts/setup/fetch-needrestart.sh 9>&-
   bash scripts/setup/fetch-coreutils.sh forky 9>&-
   # It has the containerd image store.

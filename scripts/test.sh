@@ -61,7 +61,7 @@ run_promises() {
   # Most of these have several hosts with an engine each, which keep a core busy.
   run_series promises --timeout=15m --concurrency=2
   # npm test has run these with the machine's HAProxy.
-  PATH="$PWD/build/haproxy-3.0:$PATH" run_series any --timeout=5m 'build/test/agent/ingress/haproxy/**/*.test.js'
+  PATH="$PWD/build/haproxy-forky:$PATH" run_series any --timeout=5m 'build/test/agent/ingress/haproxy/**/*.test.js'
   node build/scripts/series/left-out.js timed promises
 }
 
