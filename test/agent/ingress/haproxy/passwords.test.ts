@@ -82,7 +82,8 @@ test("users go on while the agent restarts, and a changed or missing file takes 
   }
 });
 
-test("a client that guesses slow passwords holds up neither other requests nor other users", async (t) => {
+// Beside the other tests, a busy machine reaches the 20 s for which a password may wait.
+test.serial("a client that guesses slow passwords holds up neither other requests nor other users", async (t) => {
   const setup = site(await Task.start(t, "web"), { slow: SLOW_HASH, ann: HASHES.apr1 });
   const proxy = await RunningHaproxy.start(t, setup);
   await proxy.apply(setup);
