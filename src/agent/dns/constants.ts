@@ -52,8 +52,7 @@ export const MAX_MESSAGE_BYTES = 65_535;
 /** The size of an OPT record without options. */
 export const EMPTY_OPT_BYTES = 11;
 
-/** The address of the resolver in every sandbox. */
-export const RESOLVER_ADDRESS = "127.0.0.11";
+export { RESOLVER_ADDRESS } from "../../model/network/resolver-address.js";
 
 /**
  * The UDP and TCP port that the agent's resolver listens on. A rule redirects port 53 to it, because a task may want port 53 for

@@ -4,6 +4,7 @@ import { isListed, scopeOf } from "../../model/network/address.js";
 import { ALLOW_TO_LABEL } from "../../model/network/allow-lists.js";
 import { patternsFor, refusesOtherNames } from "../../model/network/listed-names.js";
 import { isWildcard, namePattern } from "../../model/network/name-patterns.js";
+import { RESOLVER_ADDRESS } from "../../model/network/resolver-address.js";
 import { mayAdministerNetwork, readHostPrivileges } from "../../model/privileges/host-privileges.js";
 import { serviceNetworks } from "../../model/service-spec.js";
 import { firstFew } from "../../model/text/format.js";
@@ -19,8 +20,6 @@ import { namedPorts } from "./settings.js";
 const MAX_NAMED = 3;
 /** The names that Docker Desktop gives its host. */
 export const DESKTOP_NAME = /^(?:host|gateway)\.docker\.internal$|^docker\.for\.\w+\.(?:localhost|host\.internal)$/;
-/** The node's resolver has this address on a task's loopback. */
-const RESOLVER_ADDRESS = "127.0.0.11";
 
 /** Whether the resolver refuses a name. @param name in lower case and without a final dot */
 export function isUnlistedName(snapshot: ClusterSnapshot, caller: Service | undefined, name: string): boolean {

@@ -20,9 +20,8 @@ import { allowsAll, allowsPublic, NO_NODES } from "./list-widening.js";
 import { listedNames } from "./listed-names.js";
 import { isWildcard, matchesName, namePattern } from "./name-patterns.js";
 import { publicRuns } from "./public-address.js";
+import { RESOLVER_ADDRESS } from "./resolver-address.js";
 
-/** A task that names this server asks its node's resolver, as it does without any. */
-const NODE_RESOLVER = "127.0.0.11";
 const NO_EFFECT = `the host names in label ${ALLOW_TO_LABEL} allow no connections`;
 
 /** Lists the names that can open nothing, as far as the specification alone tells. */
@@ -42,7 +41,7 @@ export function namesWithoutEffect(spec: ServiceSpec): readonly string[] {
 /** Returns the DNS servers that a service has chosen, if it has names that depend on them. */
 export function serversOfNames(spec: ServiceSpec | undefined): readonly string[] {
   if (listedNames(destinationsOf(spec)).length === 0) return [];
-  return readWorkload(spec?.task).settings.dns.nameservers.filter((server) => server !== NODE_RESOLVER);
+  return readWorkload(spec?.task).settings.dns.nameservers.filter((server) => server !== RESOLVER_ADDRESS);
 }
 
 /** Warns if only tasks answer a service's queries. @param subnets those of the service's overlay networks */

@@ -4,7 +4,7 @@ import type { PacketMatch, PacketRule, PacketRules, RuleFamily } from "../../../
 import type { RefusedGateway } from "../../../api/generated/tswarm/v1/link.js";
 import { groupBy } from "../../../async/get-or-add.js";
 import type { Endpoint } from "../../cluster-view.js";
-import { DNS_PORT } from "../../dns/constants.js";
+import { DNS_PORT, RESOLVER_ADDRESS } from "../../dns/constants.js";
 import { directRules } from "../direct/direct-rules.js";
 import type { PublishedPort } from "../local-task.js";
 import type { HostReach } from "../wanted/ipv6-egress.js";
@@ -20,7 +20,7 @@ import {
 import { pairedRules } from "./paired-rules.js";
 import { refusedGatewayRules } from "./refused-gateways.js";
 
-const RESOLVER = "127.0.0.11/32";
+const RESOLVER = `${RESOLVER_ADDRESS}/32`;
 
 /** A route through a macvlan or ipvlan link, and the address that it gives to answers. */
 export interface LanSource {
@@ -173,7 +173,7 @@ function resolverRules(): PacketRule[] {
     key: `dns/${protocol}`,
     hook: "output",
     match: { protocol, destination: RESOLVER, destinationPorts: [53] },
-    action: { kind: "dnat", address: "127.0.0.11", port: DNS_PORT },
+    action: { kind: "dnat", address: RESOLVER_ADDRESS, port: DNS_PORT },
   }));
 }
 
