@@ -29,6 +29,7 @@ import type { StoreReader } from "../../store/tables.js";
 import type { Dependencies } from "../dependencies.js";
 import { changesRecovery, isHeld, isUnheard, RECOVERIES } from "../recovery-holds.js";
 import { storedRows } from "./absent-rows.js";
+import { AgentRequests } from "./agent-requests.js";
 import { Coalescer } from "./coalescer.js";
 import { DockerNodeList } from "./docker-nodes.js";
 import { DownNodes } from "./down-nodes.js";
@@ -75,21 +76,10 @@ const TAKEOVER_TIMEOUT_MS = 15_000;
 /** Further repairs of a node within this time are ignored. An agent reports one for each resync at most, so only a faulty one loses any. */
 const DRIFT_INTERVAL_MS = 2000;
 
-/** A request that the agents of every release answer, and with next to nothing, because no network has this id and nobody waits for this number. */
-const PING: ManagerMessage = {
-  message: { $case: "observe", value: { requestId: 0, networkId: "none", serviceId: "" } },
-};
-
-type Answer = Extract<AgentMessage["message"], { readonly $case: "observed" | "traffic" }>;
-
 interface LinkEntry {
   readonly stream: ResponseStream<ManagerMessage>;
-  readonly answers: Map<number, (result: Answer | Error) => void>;
   /** Ends the watch of the node's tasks. */
   readonly endWatch: () => void;
-  /** Whether the agent takes calls; undefined until it has said hello. */
-  takesCalls?: boolean;
-  countsTraffic?: boolean | undefined;
   runsProxy?: boolean | undefined;
   /** Whether the node gets neither rows nor routes yet, because it has to be heard after a recovery. */
   isUnheard: boolean;
@@ -109,12 +99,10 @@ export class LinkService {
   /** Linked nodes whose allowed scope must be read again from the store. */
   readonly #staleScopes = new Set<string>();
   readonly #flush = new Coalescer(FLUSH_DELAY_MS, () => this.#send());
-  /** Listeners that are called when a node's agent has said hello, by node id. */
-  readonly #helloListeners = new Map<string, Set<() => void>>();
+  readonly #requests: AgentRequests;
   /** Undefined before the start. */
   #refused: RefusedGateways | undefined;
   #ingressId: string | undefined;
-  #requestId = 0;
   /** The reason why the service has stopped. */
   #stopReason: Error | undefined;
   #endWatch: () => void = () => {};
@@ -122,6 +110,7 @@ export class LinkService {
 
   constructor(options: LinkServiceOptions) {
     this.#options = options;
+    this.#requests = new AgentRequests(options.clock);
     this.#downNodes = new DownNodes(options.store, this.#machine, () => this.#flush.trigger());
   }
 
@@ -153,7 +142,7 @@ export class LinkService {
     this.#downNodes.stop();
     this.#refused?.stop();
     for (const nodeId of [...this.#links.keys()]) this.#close(nodeId, reason);
-    for (const notify of [...this.#helloListeners.values()].flatMap((listeners) => [...listeners])) notify();
+    this.#requests.stop();
   }
 
   /** Creates the handlers of the gRPC service that {@link LINK_SERVICE} defines. */
@@ -171,90 +160,20 @@ export class LinkService {
     if (this.#downNodes.release(nodeId)) this.#machine.nodeGone(nodeId);
   }
 
-  /** Makes a node's agent send something, if it is linked and alive. */
   ping(nodeId: string): void {
-    const stream = this.#links.get(nodeId)?.stream;
-    if (stream && !stream.blocked) stream.send(PING);
+    this.#requests.ping(nodeId);
   }
 
-  /** Asks a node's agent what its kernel holds. @throws Error when the agent is not linked, or does not answer in time */
-  async observe(nodeId: string, request: ObserveRequest, timeoutMs: number): Promise<ObserveResult> {
-    const link = this.#links.get(nodeId);
-    if (!link) throw new Error("the node's tswarmd is not connected to the leading manager");
-    const answer = await this.#ask(link, timeoutMs, (requestId) => ({
-      $case: "observe",
-      value: { ...request, requestId },
-    }));
-    if (answer.$case !== "observed") throw new Error("the node's agent has answered another question");
-    return answer.value;
+  observe(nodeId: string, request: ObserveRequest, timeoutMs: number): Promise<ObserveResult> {
+    return this.#requests.observe(nodeId, request, timeoutMs);
   }
 
-  /** Asks a node's agent what its load balancers have counted. @returns the report, or what is the matter with the node */
-  async traffic(
-    nodeId: string,
-    query: Omit<TrafficQuery, "requestId">,
-    timeoutMs: number,
-  ): Promise<TrafficReport | string> {
-    const link = this.#links.get(nodeId);
-    if (link?.takesCalls === undefined) return "is not connected";
-    if (!link.countsTraffic) return "runs a release that does not count traffic";
-    const question = (requestId: number) => ({ $case: "traffic", value: { ...query, requestId } }) as const;
-    // Questions must not pile up for an agent that reads nothing.
-    const answer = link.stream.blocked ? undefined : await this.#ask(link, timeoutMs, question).catch(() => undefined);
-    return answer?.$case === "traffic" ? answer.value : "does not answer";
+  traffic(nodeId: string, query: Omit<TrafficQuery, "requestId">, timeoutMs: number): Promise<TrafficReport | string> {
+    return this.#requests.traffic(nodeId, query, timeoutMs);
   }
 
-  #ask(
-    link: LinkEntry,
-    timeoutMs: number,
-    question: (requestId: number) => ManagerMessage["message"],
-  ): Promise<Answer> {
-    this.#requestId++;
-    const requestId = this.#requestId;
-    return new Promise((resolve, reject) => {
-      const cancel = this.#options.clock.after(timeoutMs, () =>
-        finish(new Error(`no response within ${timeoutMs} ms`)),
-      );
-      const finish = (result: Answer | Error) => {
-        cancel();
-        link.answers.delete(requestId);
-        if (result instanceof Error) reject(result);
-        else resolve(result);
-      };
-      link.answers.set(requestId, finish);
-      link.stream.send({ message: question(requestId) });
-    });
-  }
-
-  /**
-   * Tells a node's agent that there is a call for it.
-   * @param timeoutMs how long to wait for an agent that is not linked at present
-   * @returns "away" when the agent has not connected in that time, "older" when it takes no calls
-   */
-  async call(nodeId: string, call: NodeCall, timeoutMs: number): Promise<"told" | "away" | "older"> {
-    if (this.#links.get(nodeId)?.takesCalls === undefined && !this.#stopReason && timeoutMs > 0)
-      await this.#waitForHello(nodeId, timeoutMs);
-    const link = this.#links.get(nodeId);
-    if (link?.takesCalls === undefined) return "away";
-    if (!link.takesCalls) return "older";
-    link.stream.send({ message: { $case: "call", value: call } });
-    return "told";
-  }
-
-  /** Resolves when the agent has said hello, or when the time is up. */
-  async #waitForHello(nodeId: string, timeoutMs: number): Promise<void> {
-    const listeners = this.#helloListeners.get(nodeId) ?? new Set();
-    this.#helloListeners.set(nodeId, listeners);
-    await new Promise<void>((resolve) => {
-      const cancel = this.#options.clock.after(timeoutMs, () => notify());
-      const notify = () => {
-        cancel();
-        listeners.delete(notify);
-        if (listeners.size === 0) this.#helloListeners.delete(nodeId);
-        resolve();
-      };
-      listeners.add(notify);
-    });
+  call(nodeId: string, call: NodeCall, timeoutMs: number): Promise<"told" | "away" | "older"> {
+    return this.#requests.call(nodeId, call, timeoutMs);
   }
 
   #begin(read: StoreReader): void {
@@ -389,8 +308,9 @@ export class LinkService {
       (events) => this.#tasksChanged(nodeId, events),
     );
     const waits = this.#options.store.view((read) => isUnheard(read, nodeId));
-    const link: LinkEntry = { stream, answers: new Map(), endWatch, isUnheard: waits };
+    const link: LinkEntry = { stream, endWatch, isUnheard: waits };
     this.#links.set(nodeId, link);
+    this.#requests.linked(nodeId, stream);
     this.#gate.linkUp(nodeId, scope);
     this.#machine.blocked(nodeId, waits);
     const isCurrent = () => this.#links.get(nodeId) === link;
@@ -422,11 +342,9 @@ export class LinkService {
             `the connection is refused, because the agent has the certificate of node ${nodeId} but claims to be node ${message.value.nodeId}`,
           );
         }
-        link.takesCalls = message.value.takesCalls;
-        link.countsTraffic = message.value.countsTraffic;
         link.runsProxy = message.value.runsProxy;
         if (link.runsProxy && !link.isUnheard) this.#options.proxies?.linked(nodeId, link.stream);
-        for (const notify of [...(this.#helloListeners.get(nodeId) ?? [])]) notify();
+        this.#requests.greeted(nodeId, message.value);
         return;
       case "subscription":
         this.#gate.subscribe(nodeId, message.value.networkIds);
@@ -444,7 +362,7 @@ export class LinkService {
         return;
       case "observed":
       case "traffic":
-        link.answers.get(message.value.requestId)?.(message);
+        this.#requests.answered(nodeId, message);
         return;
       case "drift":
         this.#repaired(nodeId, link, message.value.text);
@@ -510,7 +428,7 @@ export class LinkService {
     this.#staleScopes.delete(nodeId);
     this.#gate.linkDown(nodeId);
     this.#options.proxies?.unlinked(nodeId);
-    for (const answer of [...link.answers.values()]) answer(new Error("the connection to the node's agent was lost"));
+    this.#requests.unlinked(nodeId);
     this.#flush.trigger();
   }
 }

@@ -6,20 +6,17 @@
 import { isDeepStrictEqual } from "node:util";
 import type { IpsecWanted } from "../../../../ipsec/wanted.js";
 import type { ClientPort } from "../../../../netns/host-firewall/traffic-paths.js";
-import type { PacketRules, RuleFamily } from "../../../../netns/packet-filter/rules.js";
+import type { PacketRules } from "../../../../netns/packet-filter/rules.js";
 import { pairedIpv6 } from "../../../../overlay/paired-ipv6.js";
 import type { NodeWanted, Sandbox } from "../../../../overlay/wanted.js";
-import { EndpointKind } from "../../../api/generated/tswarm/v1/link.js";
 import { LastResult } from "../../../async/last-result.js";
-import { portNumbers } from "../../../model/ingress/http-targets.js";
 import { bareAddress, canonicalIp } from "../../../model/network/address.js";
 import { gatewayCapacity } from "../../../model/network/gateway-subnet.js";
-import { hasLists, portClients } from "../../../model/network/task-allow-lists.js";
+import { hasLists } from "../../../model/network/task-allow-lists.js";
 import { portRanges } from "../../../model/ports/port-ranges.js";
 import { rowPorts } from "../../../model/ports/publish-rows.js";
 import type { ServiceRow } from "../../cluster-view.js";
-import { sandboxDestinationRules } from "../allow-lists/destination-rules.js";
-import { callerOf, HostLists, type ListedTask } from "../allow-lists/host-lists.js";
+import { HostLists, type ListedTask } from "../allow-lists/host-lists.js";
 import { NameAddresses } from "../allow-lists/name-addresses.js";
 import { type ListSite, listSite } from "../allow-lists/name-sets.js";
 import type { DataPlaneFacts, DataPlaneOptions, IngressFacts } from "../data-plane/data-plane-protocol.js";
@@ -31,13 +28,9 @@ import { type TunnelNeeds, tunnelNeeds } from "../encryption/tunnel-wanted.js";
 import type { GatewayAddresses } from "../gateway-addresses.js";
 import type { LocalTask } from "../local-task.js";
 import type { NetworkFacts } from "../network-facts.js";
-import { RowTable, serviceKey } from "../rows/row-table.js";
+import { RowTable } from "../rows/row-table.js";
 import type { HostRulesInput } from "../rules/host-rules.js";
-import { ingressRules } from "../rules/ingress-rules.js";
-import { ingressGateways, keepsClientAddress } from "../rules/mesh-return.js";
-import { pairedRules } from "../rules/paired-rules.js";
-import { type LanSource, sandboxRules } from "../rules/sandbox-rules.js";
-import { meshSegmentRule } from "../rules/segment-size.js";
+import type { LanSource } from "../rules/sandbox-rules.js";
 import { HostRulesCache } from "./host-rules-cache.js";
 import { type HostReach, hasIpv6Egress } from "./ipv6-egress.js";
 import { carriesIpv6, ipv6Blocker } from "./ipv6-support.js";
@@ -47,14 +40,16 @@ import {
   hasGatewayIpv6,
   INGRESS_SANDBOX,
   ingressAttachment,
-  interfaceNames,
-  interfaceNamesOf,
-  marksSockets,
   type NodeNetworkState,
   nodeWanted,
-  overlayLinkMtu,
-  takesDirect,
 } from "./node-wanted.js";
+import {
+  ingressSandboxRules,
+  meshGatewaysText,
+  meshKeepsClientAddress,
+  type SandboxRuleInput,
+  taskSandboxRules,
+} from "./sandbox-rule-sets.js";
 import { taskConflicts } from "./task-conflicts.js";
 import { type SharedDestinations, transportProtocol } from "./virtual-services.js";
 
@@ -290,7 +285,9 @@ export class WantedState {
   }
 
   sandboxRules(sandboxId: string): PacketRules {
-    return sandboxId === INGRESS_SANDBOX ? this.#ingressSandboxRules() : this.#taskSandboxRules(sandboxId);
+    if (sandboxId === INGRESS_SANDBOX) return ingressSandboxRules(this.#ruleInput);
+    const task = this.tasks.get(sandboxId);
+    return task ? taskSandboxRules(task, this.#ruleInput, this.listedTask(sandboxId), this.#lanSources.get(task)) : [];
   }
 
   /** Returns whether tasks of this node have IPv6 addresses on a network. */
@@ -304,12 +301,11 @@ export class WantedState {
 
   /** Returns the ingress sandboxes and their MTU as text: when it changes, so do the rules of the mesh's sandboxes. */
   meshGateways(): string {
-    if (!this.ingress) return "";
-    let text = `${this.#meshMtu()} ${this.#keepsClientAddress()};`;
-    for (const endpoint of this.rows.endpointsOf(this.ingress.networkId).values()) {
-      if (endpoint.kind === EndpointKind.ENDPOINT_INGRESS_GATEWAY) text += `${endpoint.address} ${endpoint.mac};`;
-    }
-    return text;
+    const { networks, ingress, rows } = this;
+    return meshGatewaysText(
+      { ...this.#options, networks, ...(ingress && { ingress }), hasMeshIpv6: this.#ipv6.mesh },
+      rows,
+    );
   }
 
   /** Allow lists need nf_tables. Without it, all that they are about stays closed. */
@@ -326,7 +322,7 @@ export class WantedState {
     if (this.#options.noDirectPath) return "switched-off";
     if (facts.loadBalancer === "ipvs") return "ipvs";
     if (!hostRuleset || facts.loadBalancer !== "nftables") return "no-nftables";
-    if (!this.#keepsClientAddress()) return "source-nat";
+    if (!meshKeepsClientAddress(this.rows, this.ingress)) return "source-nat";
     if (this.#traits.forgetsIdleConnectionsEarly?.()) return "short-timeout";
     const address = this.#ingressAddress!;
     return hostRuleset.names(this.#ipv6.mesh ? [address, pairedIpv6(address)] : [address]) ? "host-rules" : undefined;
@@ -402,80 +398,13 @@ export class WantedState {
     };
   }
 
+  get #ruleInput(): SandboxRuleInput {
+    return { state: this.#nodeState, rows: this.rows, gatewaySubnet: this.#addresses.subnet };
+  }
+
   get #ipsecState(): IpsecState {
     const { nodeId, vxlanPort, tunnelAddress } = this.#options;
     return { nodeId, vxlanPort, tunnelAddress, networks: this.networks, ring: this.keys.ring };
-  }
-
-  #taskSandboxRules(sandboxId: string): PacketRules {
-    const task = this.tasks.get(sandboxId);
-    if (!task) return [];
-    const gatewayPrefix = hasExternalAccess(task, this.networks) ? this.#addresses.bySandbox.get(task.id) : undefined;
-    const names = interfaceNamesOf(task, gatewayPrefix !== undefined);
-    const ingress = ingressAttachment(task, this.networks);
-    const state = this.#nodeState;
-    const hasIpv6 = hasGatewayIpv6(task, state);
-    const clientsOfPort = portClients(task.allowFrom);
-    const isClosed = task.isConfined || (task.allowTo && !this.#holdsLists);
-    const row = ingress && this.rows.services.get(serviceKey({ ...task, networkId: ingress.facts.id }));
-    const rules = sandboxRules({
-      ...(row?.refused && { refused: { taskId: task.id, gateways: row.refused.gateways } }),
-      ...(ingress && {
-        ingress: {
-          interfaceName: names.overlays[0]!,
-          address: bareAddress(ingress.attachment.addressPrefix),
-          subnet: ingress.facts.subnet,
-        },
-      }),
-      ...(gatewayPrefix === undefined
-        ? {}
-        : {
-            gateway: {
-              interfaceName: names.gateway!,
-              address: bareAddress(gatewayPrefix),
-              subnet: this.#addresses.subnet,
-              ...(this.#hostReach && hasIpv6 && { reach: this.#hostReach }),
-              ...(isClosed && { closedFamilies: hasIpv6 ? ["ip", "ip6"] : ["ip"] }),
-            },
-          }),
-      ingressPorts: task.ingressPorts,
-      hostPorts: task.hostPorts,
-      hasNativePorts: task.hasNativePorts,
-      hasClientList: ({ protocol, publishedPort: port }) => clientsOfPort({ protocol, port }) !== undefined,
-      lanSources: this.#lanSources.get(task),
-      marksSockets: marksSockets(task),
-      ...(this.ingress && takesDirect(task, state) && { directFrom: bareAddress(this.ingress.addressPrefix) }),
-      ...(task.http && { httpPort: task.http.port, otherHttpPorts: portNumbers(task.http).slice(1) }),
-      gateways: ingress ? ingressGateways(this.rows.endpointsOf(ingress.facts.id).values()) : [],
-    });
-    const listed = this.listedTask(sandboxId);
-    const caller = listed && callerOf(listed);
-    return caller
-      ? [...rules, ...sandboxDestinationRules(caller, names.gateway!, ingress && names.overlays[0])]
-      : rules;
-  }
-
-  #ingressSandboxRules(): PacketRules {
-    if (!this.ingress) return [];
-    const names = interfaceNames(1, true);
-    const rules = ingressRules({
-      overlayInterface: names.overlays[0]!,
-      overlayAddress: bareAddress(this.ingress.addressPrefix),
-      gatewayInterface: names.gateway!,
-      gatewaySubnet: this.#addresses.subnet,
-      keepClientAddress: this.#keepsClientAddress(),
-      restrictedPorts: this.#meshRows()
-        .flatMap((row) => rowPorts({ ...row, ports: [] }))
-        .map(({ protocol, publishedPort }) => ({ protocol: transportProtocol(protocol), port: publishedPort })),
-    });
-    const mtu = this.#meshMtu();
-    const clamp = (family: RuleFamily) => (mtu === undefined ? [] : [meshSegmentRule(mtu, family)]);
-    return [...rules, ...clamp("ip"), ...(this.#ipv6.mesh ? [...pairedRules(rules), ...clamp("ip6")] : [])];
-  }
-
-  #meshMtu(): number | undefined {
-    const facts = this.ingress && this.networks.get(this.ingress.networkId);
-    return facts && overlayLinkMtu(facts, this.#options, this.rows, this.#ipv6.mesh);
   }
 
   #otherNodes(): readonly string[] {
@@ -484,12 +413,6 @@ export class WantedState {
       if (nodeId !== this.#options.nodeId) addresses.add(tunnelAddress);
     }
     return [...new Set([...addresses].flatMap((address) => canonicalIp(address) || []))].sort();
-  }
-
-  #keepsClientAddress(): boolean {
-    const endpoints = [...this.rows.endpointsOf(this.ingress?.networkId ?? "").values()];
-    // Docker's tasks answer a client's own address through their default route, past the ingress sandbox.
-    return !endpoints.some(({ isDocker }) => isDocker) && keepsClientAddress(ingressGateways(endpoints));
   }
 
   #meshRows(): readonly ServiceRow[] {
