@@ -26,6 +26,8 @@ export type ListNames = (kind: NamedKind) => Promise<readonly string[]>;
 /** A message that goes on after the name has advice of its own. */
 const UNKNOWN_NAME = /^no such ([a-z, ]+): ([^\s;]+)$/;
 const PORT_IN_USE = /port '(\d+)' is already in use by service '([^']+)' \(\w+\)(?: as a host-published port)?/g;
+const IN_USE =
+  /^(network|secret|config) '?([^\s']+)'? is in use by (?:service|the following services?:) ([^\s;]+(?:, [^\s;]+)*)$/;
 const MAX_SUGGESTED = 3;
 
 /** Each pattern has its replacement. The first is for a name that "ingress convert" has written. */
@@ -55,7 +57,7 @@ export function namesIn(connect: () => Promise<Connection>): ListNames {
 export async function withMistakeAdvice(message: string, listNames: ListNames): Promise<string> {
   const [, words = "", typed = ""] = UNKNOWN_NAME.exec(message) ?? [];
   const kinds = words.split(/, | or /).filter((word): word is NamedKind => Object.hasOwn(NAMES, word));
-  if (kinds.length === 0) return withPortAdvice(withPlainWords(message));
+  if (kinds.length === 0) return withUseAdvice(withPortAdvice(withPlainWords(message)));
   const names = new Set((await Promise.all(kinds.map(listNames))).flat());
   // The objects of a stack are often typed without its name.
   const isMeant = (name: string): boolean => isNear(typed, name) || isNear(typed, name.slice(name.indexOf("_") + 1));
@@ -74,6 +76,14 @@ export function withPortAdvice(message: string): string {
     "$&; publish another port, or first free port $1: remove it from the Compose file of $2, or with --publish-rm",
   );
   return advised === message ? message : `${advised}; to see the ports in use, run "tsctl service ls"`;
+}
+
+function withUseAdvice(message: string): string {
+  const [, kind, name, users = ""] = IN_USE.exec(message) ?? [];
+  if (!kind) return message;
+  const [service] = users.split(", ");
+  const which = service === users ? service : "each service";
+  return `${message}; first take the ${kind} away from ${which}; for a service of a stack, do that in its Compose file; for another service, run "tsctl service update --${kind}-rm ${name} ${service}"`;
 }
 
 function specName({

@@ -1,4 +1,4 @@
-/** Tests the advice that tsctl adds to an unknown name, a port that is taken, and a value without its flag. */
+/** Tests the advice that tsctl adds to an unknown name, a port or an object in use, and a value without its flag. */
 import test from "ava";
 import { type NamedKind, withMistakeAdvice } from "../../src/cli/mistake-advice.js";
 import { oneLine } from "../../src/model/text/message-parts.js";
@@ -16,6 +16,7 @@ const NAMES: Readonly<Record<NamedKind, readonly string[]>> = {
 const PORT = "port '80' is already in use by service 'old' (abc)";
 const FREE =
   '; publish another port, or first free port 80: remove it from the Compose file of old, or with --publish-rm; to see the ports in use, run "tsctl service ls"';
+const DETACH = 'for a service of a stack, do that in its Compose file; for another service, run "tsctl service update';
 
 const ADVICE: Readonly<Record<string, string>> = {
   "no such service: shop_wbe": "; did you mean shop_web?",
@@ -32,6 +33,11 @@ const ADVICE: Readonly<Record<string, string>> = {
   "no such service: web; try shop_web": "",
   "no such service: the argument is empty": "",
   "no such folder: shop": "",
+  "network back is in use by service api": `; first take the network away from api; ${DETACH} --network-rm back api"`,
+  "secret 'key' is in use by the following service: api": `; first take the secret away from api; ${DETACH} --secret-rm key api"`,
+  "config 'site' is in use by the following services: api, web": `; first take the config away from each service; ${DETACH} --config-rm site api"`,
+  "network back is in use by task abc": "",
+  "secret 'key' is in use by backup target nas": "",
   [PORT]: FREE,
   [`${PORT} as a host-published port`]: FREE,
 };
