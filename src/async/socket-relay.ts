@@ -40,6 +40,7 @@ export async function relaySocket(
       if (value.length < BULK_BYTES || value.length >= MESSAGE_BYTES) continue;
       await pause(oneWayBytes < TRANSFER_BYTES ? GATHER_MS : TRANSFER_GATHER_MS);
     }
+    await throwIfReset(socket);
     await send({ $case: "dataEnd", value: {} });
   };
   try {
@@ -62,6 +63,16 @@ export function resetSocket(socket: Socket): void {
   // libuv refuses to reset a socket that is being shut down.
   if (socket.destroyed || socket.writableEnded) socket.destroy();
   else socket.resetAndDestroy();
+}
+
+/**
+ * The libuv of older versions of Node.js reports a normal end if a reset arrives together with the last data. The error
+ * then still waits in the socket, where an empty write finds it, unless writing has ended.
+ */
+async function throwIfReset(socket: Socket): Promise<void> {
+  if (!socket.writable) return;
+  const error = await new Promise<Error | null | undefined>((resolve) => socket.write(Buffer.alloc(0), resolve));
+  if (error) throw error;
 }
 
 /** Adds what waits in the kernel to a large part, up to a whole message. */
