@@ -4,7 +4,7 @@
  */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { RefusalHistory } from "../../api/generated/tswarm/v1/link.js";
-import type { TransportPort } from "../../model/network/allow-lists.js";
+import { ALLOW_FROM_LABEL, type TransportPort } from "../../model/network/allow-lists.js";
 import { PROTOCOLS } from "../../model/ports/ports.js";
 import { serviceNetworks } from "../../model/service-spec.js";
 import { ownerName } from "../../model/sidecars.js";
@@ -24,7 +24,15 @@ import { type Call, callsOf, endText, isOnLoopback, listenersOf, totalOf, workin
 import { checkCommand } from "./check-command.js";
 import { destinationRefusal, recordOf } from "./destinations.js";
 import { listed, onlyOnLoopback, takesFamily, whyRefused } from "./listeners.js";
-import { callingAddresses, clientRefusal, type ListRefusal, listOwner, sandboxOwner, stepOwner } from "./lists.js";
+import {
+  callingAddresses,
+  clientRefusal,
+  hasClientList,
+  type ListRefusal,
+  listOwner,
+  sandboxOwner,
+  stepOwner,
+} from "./lists.js";
 import { type PeerFinder, peerFinder } from "./peers.js";
 import { refusedCalls, refusedLookUps } from "./refused-calls.js";
 import { isProxied, namedPorts, proxyAdvice } from "./settings.js";
@@ -191,10 +199,15 @@ function failedCall(evidence: Evidence, call: Call): Fault | undefined {
   // Anybody may try any port from outside.
   if (!from.service || !(isFailing || stalled > 0)) return undefined;
   const end = endText(to.name, port, protocol);
-  const how = !isFailing ? "stall" : refused > 0 ? "are refused" : unreachable > 0 ? "find no route" : "get no answer";
+  const refusal = to.service ? undefined : listRefusal(evidence, from.service, call);
+  // A node refuses its own tasks by ICMP, which conntrack does not notice. So those attempts look unanswered.
+  const guarded = unanswered > 0 ? guardedOnOwnNode(snapshot, call) : undefined;
+  const isRefused = refused > 0 || (guarded !== undefined && refusal !== undefined);
+  const lost = unreachable > 0 ? "find no route" : guarded ? "have failed" : "get no answer";
+  const how = !isFailing ? "stall" : isRefused ? "are refused" : lost;
   const summary = `${working(call) > 0 ? "some " : ""}connections ${from.service === service ? "" : `from ${from.name} `}to ${end} ${how}`;
   const command = checkCommand(snapshot, call);
-  const kind = isFailing && refused > 0 ? "connection-refused" : "connection-lost";
+  const kind = isFailing && isRefused ? "connection-refused" : "connection-lost";
   const fault = (cause: string, next = command): Fault => ({
     kind,
     summary,
@@ -215,13 +228,16 @@ function failedCall(evidence: Evidence, call: Call): Fault | undefined {
     );
   }
   if (!to.service) {
-    const refusal = listRefusal(evidence, from.service, call);
     if (refusal) return fault(`${refusal.found}; ${refusal.remedy}`);
     const onHost =
       to.kind === "node" ? "; a task cannot connect to a program that listens only on the host's 127.0.0.1" : "";
     if (refused > 0) return fault(`nothing listens there, or a firewall rejects them${onHost}`);
     if (unreachable > 0)
       return fault("the host or a router has no route to that address, or a firewall rejects the connections");
+    if (guarded)
+      return fault(
+        `either the list ${ALLOW_FROM_LABEL} of ${serviceName(guarded)} has refused the connections in the last two minutes, or their packets are lost; the suggested command shows whether they still fail`,
+      );
     return fault(
       working(call) > 0
         ? `${unanswered} got no answer in the last two minutes, while other connections worked; the suggested command shows whether they still fail`
@@ -262,10 +278,30 @@ function listRefusal({ snapshot, histories }: Evidence, caller: Service, call: C
   const node = snapshot.nodes.get(nodeId);
   if (ofCaller || to.kind !== "node" || !node) return ofCaller;
   const [client] = callingAddresses(node, address.includes(":"));
-  const callee = [...snapshot.services.values()].find(({ endpoint }) =>
-    endpoint?.ports.some((one) => one.publishedPort === port.port && one.protocol === PROTOCOLS[port.protocol]),
-  );
+  const callee = publisherOf(snapshot, port);
   return client && callee ? clientRefusal(callee, port, client) : undefined;
+}
+
+/** Returns the service that is called at the caller's own node, if it has a list of clients there or has just had one. */
+function guardedOnOwnNode(
+  snapshot: ClusterSnapshot,
+  { to, address, seenBy, protocol, port }: Call,
+): Service | undefined {
+  const node = snapshot.nodes.get(seenBy.task.nodeId);
+  if (to.kind !== "node" || !node) return undefined;
+  if (![...seenBy.sample.gateways, ...callingAddresses(node, address.includes(":"))].includes(address))
+    return undefined;
+  const called = { protocol, port } as TransportPort;
+  const callee = publisherOf(snapshot, called);
+  const isGuarded =
+    callee && [callee.spec, callee.previousSpec].some((spec) => hasClientList({ ...callee, spec }, called));
+  return isGuarded ? callee : undefined;
+}
+
+function publisherOf({ services }: ClusterSnapshot, { protocol, port }: TransportPort): Service | undefined {
+  return [...services.values()].find(({ endpoint }) =>
+    endpoint?.ports.some((one) => one.publishedPort === port && one.protocol === PROTOCOLS[protocol]),
+  );
 }
 
 function onLocalhost({ service, neighbours, tasksOf }: Evidence, { port, protocol, address }: Call): string {

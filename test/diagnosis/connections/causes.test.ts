@@ -176,6 +176,17 @@ const INCIDENTS: readonly Case[] = [
     /the list tswarm.allow-from of db .* does not allow 192.0.2.1 on port 15432/,
   ],
   [
+    "a port of the task's own node whose list has refused it, which conntrack takes for silence",
+    { web: calling("192.0.2.1", 15432, { unanswered: 3 }), labels: { "tswarm.allow-from": "203.0.113.9" } },
+    /^connection-refused: .*:15432 are refused: the list tswarm.allow-from of db .* does not allow 192.0.2.1/,
+  ],
+  [
+    "such a port whose list allows the node by now",
+    { web: calling("192.0.2.1", 15432, { unanswered: 3 }), labels: { "tswarm.allow-from": "192.0.2.1" } },
+    /:15432 have failed: either the list tswarm.allow-from of db has refused .* whether they still fail/,
+  ],
+  ["such a port without a list", { web: calling("192.0.2.1", 15432, { unanswered: 3 }) }, /get no answer: .* firewall/],
+  [
     "an outside name with none",
     { web: {}, missed: "api.example.test", env: ["API=api.example.test"], labels: { "tswarm.allow-to": "none" } },
     /contain that name, but the list tswarm.allow-to of web \(none\)/,
