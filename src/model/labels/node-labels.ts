@@ -152,10 +152,13 @@ export function isDockerNode(description: NodeDescription | undefined): boolean 
   return isDockerVersion && !isTswarmAgent(description) && labels[FEATURES_LABEL] === undefined;
 }
 
-/** Returns the version of the node's container engine; without one that of its agent, which the description has in the engine's place. */
+/**
+ * Returns the version of the node's container engine, which is empty while that does not answer. A node that uses no
+ * engine has the version of its agent, which the description has in the engine's place.
+ */
 export function engineVersionOf(description: NodeDescription | undefined): string {
   const { labels = {}, engineVersion = "" } = description?.engine ?? {};
-  return labels[ENGINE_LABEL]?.split(" ")[1] ?? engineVersion;
+  return labels[ENGINE_LABEL]?.split(" ")[1] ?? (ENGINE_PROBLEM_LABEL in labels ? "" : engineVersion);
 }
 
 /** Returns the address from which a node sends overlay traffic and gossip. Docker's nodes report no address of their tunnels. */

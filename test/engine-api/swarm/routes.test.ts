@@ -253,6 +253,8 @@ test("a node update applies availability and labels, and keeps the node accepted
 test("a node has the version of its engine, or without one that of tswarm", (t) => {
   for (const [labels, EngineVersion] of [
     [{ "tswarm.engine": "docker 28.5.2" }, "28.5.2"],
+    [{ "tswarm.engine": "docker 28.5.2", "tswarm.engine.problem": "it cannot start containers" }, "28.5.2"],
+    [{ "tswarm.engine.problem": "it does not answer" }, undefined],
     [{}, "0.1.0"],
   ] as const) {
     const node = Node.fromPartial({ description: { engine: { engineVersion: "0.1.0", labels } } });
