@@ -10,6 +10,7 @@ import { openAddresses, pendingRestrictions } from "../../model/ports/open-addre
 import { type AddressesOf, restrictsPorts } from "../../model/ports/publish-label.js";
 import { isScheduled } from "../../model/schedules/labels.js";
 import { mayFinish } from "../../model/stacks/runs-once.js";
+import { countsAsRunning } from "../../model/updates/awaited-checks.js";
 import { containerOf, runtimeName } from "../../model/workload.js";
 import type { Connection } from "../../operations/connection.js";
 import { SERVICE_FILTERS } from "../../operations/filters.js";
@@ -173,7 +174,7 @@ async function countTasks(connection: Connection, services: readonly Service[]):
   const { statuses } = await connection.call(ControlService.listServiceStatuses, request);
   const left = await tasksNotLost(connection);
   const seen = left
-    ? statuses.map((one) => ({ ...one, runningTasks: left.get(one.serviceId)?.length ?? 0 }))
+    ? statuses.map((one) => ({ ...one, runningTasks: left.get(one.serviceId)?.filter(countsAsRunning).length ?? 0 }))
     : statuses;
   const byId = new Map(seen.map((status) => [status.serviceId, status]));
   return services.map((service) => ({ service, counts: byId.get(service.id) ?? NO_COUNTS }));

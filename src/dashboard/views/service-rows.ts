@@ -22,6 +22,7 @@ import { isScheduled } from "../../model/schedules/labels.js";
 import { isSameTask } from "../../model/task-meaning.js";
 import { hasEnded, isComplete, isWanted } from "../../model/task-states.js";
 import { capital, formatEnum } from "../../model/text/format.js";
+import { startingCheck } from "../../model/updates/awaited-checks.js";
 import { hasHealthCheck } from "../../model/workload.js";
 import { slotKey } from "../../operations/convergence/view.js";
 import { idleState } from "../../operations/jobs/wording.js";
@@ -154,7 +155,7 @@ function countSlots(tasks: readonly Task[], counts: (task: Task) => boolean): nu
 type Counts = Pick<ServiceRow, "ready" | "wanted">;
 
 function countReplicas(snapshot: ClusterSnapshot, { spec }: Service, tasks: readonly Task[]): Counts {
-  const ready = countSlots(tasks, (task) => isWanted(task) && isRunning(snapshot, task));
+  const ready = countSlots(tasks, (task) => isWanted(task) && isRunning(snapshot, task) && !startingCheck(task));
   if (spec?.mode?.$case === "replicated") return { ready, wanted: spec.mode.value.replicas };
   return { ready, wanted: countSlots(tasks, (task) => isWanted(task) && !isOnLostNode(snapshot, task)) };
 }

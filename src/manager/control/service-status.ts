@@ -6,6 +6,7 @@ import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/do
 import { isScheduled } from "../../model/schedules/labels.js";
 import { hasFinished, mayFinish } from "../../model/stacks/runs-once.js";
 import { isJobDone } from "../../model/task-states.js";
+import { countsAsRunning } from "../../model/updates/awaited-checks.js";
 import type { StoreReader } from "../../store/tables.js";
 import { iterationOf } from "../orchestrator/new-task.js";
 import { isOpen, newestTask } from "../orchestrator/slot.js";
@@ -22,7 +23,7 @@ export function serviceStatus(serviceId: string, read: StoreReader): ServiceStat
   return {
     serviceId,
     desiredTasks: desiredTasks(service, tasks, read),
-    runningTasks: tasks.filter((task) => stateOf(task) === TaskState.RUNNING && isReachable(task, read)).length,
+    runningTasks: tasks.filter((task) => countsAsRunning(task) && isReachable(task, read)).length,
     completedTasks: iteration === undefined ? finishedSlots(service, read) : tasks.filter(isJobDone).length,
   };
 }

@@ -4,7 +4,6 @@ import { NodeSpec_Availability as Availability } from "../../api/generated/docke
 import {
   NodeRole,
   NodeStatus_State as NodeState,
-  TaskState,
   UpdateStatus_UpdateState as UpdateState,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { ENGINE_LABEL, ENGINE_PROBLEM_LABEL, engineVersionOf, isDockerNode } from "../../model/labels/node-labels.js";
@@ -12,9 +11,10 @@ import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import type { Exposition } from "../../model/metrics/exposition.js";
 import { isJob } from "../../model/service-spec.js";
 import { pathNotesOf } from "../../model/status/node-notes.js";
+import { countsAsRunning } from "../../model/updates/awaited-checks.js";
 import type { StoreReader } from "../../store/tables.js";
 import { finishedSlots, serviceStatus } from "../control/service-status.js";
-import { isWanted, stateOf } from "../task-rules/task-life.js";
+import { isWanted } from "../task-rules/task-life.js";
 import type { TaskCounts } from "./task-counts.js";
 
 const MODES = {
@@ -53,7 +53,7 @@ function runningTasks(read: StoreReader): ReadonlyMap<string, number> {
   const upIds = new Set(read.all("node").flatMap(({ id, status }) => (status?.state === NodeState.DOWN ? [] : id)));
   const counts = new Map<string, number>();
   for (const task of read.all("task")) {
-    if (!isWanted(task) || stateOf(task) !== TaskState.RUNNING || !upIds.has(task.nodeId)) continue;
+    if (!isWanted(task) || !countsAsRunning(task) || !upIds.has(task.nodeId)) continue;
     counts.set(task.serviceId, (counts.get(task.serviceId) ?? 0) + 1);
   }
   return counts;

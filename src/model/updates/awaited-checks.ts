@@ -1,5 +1,6 @@
 /** Says what the route checks of a service's tasks mean for its update, and for those who wait. This module is pure. */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { CheckResult } from "../../api/generated/tswarm/v1/route_checks.js";
 import { resultOf, specVersionOf } from "../ingress/check-history.js";
 import { answersWrongly, checkResults, FORBIDDEN, fails, isInRotation, passes } from "../ingress/check-results.js";
@@ -16,6 +17,11 @@ export function awaitedChecks(task: Task, isOnTrial: boolean): readonly CheckRes
 /** Returns a check that a task must pass to count as started: another task has, or a label names a new path. */
 export function startingCheck(task: Task): CheckResult | undefined {
   return checkResults(task).find((one) => !one.hasPassed && (one.isRequired || (one.isCustom && one.goodStatus === 0)));
+}
+
+/** Whether a task counts among the running replicas of its service. */
+export function countsAsRunning(task: Task): boolean {
+  return task.status?.state === TaskState.RUNNING && startingCheck(task) === undefined;
 }
 
 /**

@@ -14,6 +14,7 @@ import {
 import { serviceStatus } from "../../../src/manager/control/service-status.js";
 import { checkServiceSpec } from "../../../src/manager/control/validation/service-spec.js";
 import { FEATURES } from "../../../src/manager/features.js";
+import { BROKEN_AT_START, BROKEN_LATER, REQUIRED, UNASKED, withResult } from "../../check-results.js";
 import { nodeId, type PartialServiceSpec, processService, TestCluster } from "../test-cluster.js";
 
 const job = (totalCompletions: number, maxConcurrent = 0): PartialServiceSpec => ({
@@ -225,7 +226,7 @@ const countsOf = async (cluster: TestCluster, id: string) => {
   return [runningTasks, desiredTasks, completedTasks];
 };
 
-test("tasks on a node that is down do not count as running", async (t) => {
+test("tasks that wait for their route check, or whose node is down, do not count as running", async (t) => {
   const cluster = await TestCluster.start(t, 2);
   const web = await cluster.createService(processService("web", 2));
   await cluster.untilRunning(web.id, 2);
@@ -239,6 +240,17 @@ test("tasks on a node that is down do not count as running", async (t) => {
   await cluster.manager.idle();
   // Check inside the transaction, before the tasks can be rescheduled.
   await cluster.manager.store.update((tx) => {
+    const { id } = tx.find("task", "service", web.id)[0]!;
+    for (const [result, runningTasks] of [
+      [REQUIRED, 1],
+      [BROKEN_AT_START, 1],
+      [BROKEN_LATER, 2],
+      [UNASKED, 2],
+    ] as const) {
+      const task = tx.get("task", id)!;
+      tx.update("task", { ...task, annotations: { ...task.annotations!, ...withResult(result) } });
+      t.like(serviceStatus(web.id, tx), { runningTasks, desiredTasks: 2 });
+    }
     const node = tx.get("node", nodeId(2))!;
     tx.update("node", { ...node, status: { ...node.status!, state: NodeState.DOWN } });
     t.like(serviceStatus(web.id, tx), { runningTasks: 1, desiredTasks: 2 });
