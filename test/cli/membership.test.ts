@@ -316,6 +316,10 @@ test("leave", async (t) => {
     nodeId: id("n1"),
   });
   t.deepEqual(daemon.requests("leave"), [{ force: false }, { force: true }]);
+  daemon.answers.set("leave", () => ({ leftVolumes: { names: ["hostdir--srv--db", "rows"] } }));
+  const warned = await run(daemon, ["leave"]);
+  t.like(warned, { status: 0, stdout: "Node left the swarm.\n" });
+  t.regex(oneLine(warned.stderr), /^tsctl: warning: the data of these volumes stays on this host: \/srv\/db, rows; /);
   daemon.answers.set("leave", () => {
     throw new Refusal(
       status.FAILED_PRECONDITION,

@@ -44,15 +44,29 @@ test("what a process writes to a volume a container of another service reads, on
     t.is(volumes("rm", "other"), "other\n");
 
     await sparesNamedVolumes(t, cluster);
+    await removesAfterEnd(t, cluster);
 
     // When a node leaves, its tasks and whatever held their volumes are removed, but the data stays.
-    cluster.control(["leave"], "host2");
+    const left = cluster.outcome(["leave"], "host2");
+    t.is(left.status, 0);
+    t.regex(left.stderr, /warning: the data of these volumes stays on this host: data\n/);
     const docker = (...args: string[]) =>
       cluster.run("host2", ["docker", "--host", `unix://${cluster.engines.of("host2").socket}`, ...args]);
     t.is(docker("ps", "--all", "--quiet"), "");
     t.is(docker("volume", "ls", "--quiet"), "data\n");
   });
 });
+
+/** The stopped container of a task that has ended does not keep its volume. */
+async function removesAfterEnd(t: ExecutionContext, cluster: Cluster): Promise<void> {
+  const flags = `--name once --restart-condition none --no-resolve-image --pull never --image ${IMAGE}`;
+  cluster.control(`service create --detach ${flags} --mount source=scratch,target=/data -- true`.split(" "));
+  await cluster.until("the task has ended", () => /Complete/.test(cluster.control(["service", "ps", "once"])));
+  t.throws(() => cluster.control(["volume", "rm", "scratch"]), { message: /service once references it\s+Use --force/ });
+  t.is(cluster.control(["volume", "rm", "--force", "scratch"]), "scratch\n");
+  t.throws(() => cluster.control(["volume", "rm", "--force", "data"]), { message: /volume is in use/ });
+  cluster.control(["service", "rm", "once"]);
+}
 
 /** Removes and prunes volumes with the real docker command, through the socket of the worker host2. */
 async function sparesNamedVolumes(t: ExecutionContext, cluster: Cluster): Promise<void> {

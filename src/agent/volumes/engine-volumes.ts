@@ -146,11 +146,14 @@ export class EngineVolumes implements VolumeStore {
     return this.#root;
   }
 
-  /** Removes the containers that refer to a volume, if they belong to tasks and do not run. The caller knows that those tasks have ended. */
-  async dropEndedUsers(name: string): Promise<void> {
+  /**
+   * Removes the containers that refer to a volume, if they belong to tasks and do not run.
+   * @param taskIds the tasks that have ended; without it, the caller knows that all have
+   */
+  async dropEndedUsers(name: string, taskIds?: ReadonlySet<string>): Promise<void> {
     for (const container of await this.#containersOf(name)) {
       const { taskId, isRunning } = this.#referenceOf(container);
-      if (taskId === undefined || isRunning) continue;
+      if (taskId === undefined || isRunning || taskIds?.has(taskId) === false) continue;
       if (container.Labels?.[TASK_LABEL]) await withVolumeErrors(keepAnonymousVolumes(this.#client, container.Id));
       const request = { method: "DELETE", path: `/containers/${container.Id}`, query: { v: "1", force: "1" } } as const;
       await this.#client.json(request).catch((error: unknown) => {

@@ -5,13 +5,16 @@ import { join } from "node:path";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Mount } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { StandaloneContainer } from "../../api/generated/tswarm/v1/volumes.js";
+import { within } from "../../async/timeout.js";
 import { unlessMissing } from "../../host/missing-file.js";
 import type { Log } from "../../log/log.js";
 import { PHRASE } from "../../model/status/sentences.js";
-import { isWanted } from "../../model/task-states.js";
+import { hasEnded, isWanted } from "../../model/task-states.js";
 import { missingAdvice } from "../../model/volumes/lost-data-advice.js";
 import { isRival, rivalText, type WrittenVolume } from "../../model/volumes/standalone-containers.js";
+import { ANONYMOUS_NAME } from "../../model/volumes/unpinned-data.js";
 import { directoryOf } from "../../model/volumes/volume-directories.js";
+import { volumeUses } from "../../model/volumes/volume-use.js";
 import { EngineClient } from "../engine/engine-client.js";
 import { chooseVolumeStore } from "./choose-store.js";
 import { ComposeProjects } from "./compose-projects.js";
@@ -68,6 +71,7 @@ const ENGINE_SEEN = ".engine";
 const DIRECTORIES = ".directories";
 const KEPT = ".kept";
 const LAST_USES = ".last-uses";
+const NAMES_TIMEOUT_MS = 3000;
 
 export class NodeVolumes {
   readonly claims: MoveClaims;
@@ -157,6 +161,14 @@ export class NodeVolumes {
     return { volumes: [...stored.volumes, ...directories.volumes], ...(problem !== undefined && { problem }) };
   }
 
+  /** Lists the named volumes, and never fails. If the engine does not answer, its volumes are those that tasks mount. */
+  async names(): Promise<readonly string[]> {
+    const listed = await within(NAMES_TIMEOUT_MS, this.list()).catch(() => undefined);
+    const mounted = listed && !listed.problem ? [] : this.#tasks().flatMap(volumeUses);
+    const names = [...(listed?.volumes ?? []), ...mounted].map(({ name }) => name);
+    return [...new Set(names)].filter((name) => !ANONYMOUS_NAME.test(name)).sort();
+  }
+
   /** Looks for directories of the host, listed or not. @param keeps whether to list those that are volumes from now on */
   async findDirectories(names: readonly string[], keeps = false): Promise<DirectoryList> {
     const found = { volumes: [] as Volume[], vacant: [] as string[], refusals: {} as Record<string, string> };
@@ -198,6 +210,15 @@ export class NodeVolumes {
     if (this.#folder.has(name)) return this.#folder.remove(name);
     if (!this.#hasEngine()) throw noSuchVolume(name);
     await this.#withEngine((engine) => engine.remove(name));
+  }
+
+  /** As {@link remove}, but first removes the containers that ended tasks have left, if only they have the volume. */
+  async removeWithEndedUsers(name: string): Promise<void> {
+    const references = directoryOf(name) === undefined ? await this.references(name) : [];
+    const endedIds = new Set(this.#tasks().flatMap((task) => (hasEnded(task) ? task.id : [])));
+    const isOver = references.every(({ taskId = "", isRunning }) => endedIds.has(taskId) && !isRunning);
+    if (references.length > 0 && isOver) await this.dropEndedUsers(name, endedIds);
+    await this.remove(name);
   }
 
   /**
@@ -317,10 +338,17 @@ export class NodeVolumes {
     return this.#withEngine((engine) => engine.references(name));
   }
 
-  /** Removes what tasks have left that refers to a volume. The caller knows that all of them have ended. @throws VolumeError */
-  async dropEndedUsers(name: string): Promise<void> {
-    if (!this.#folder.has(name) && this.#hasEngine()) return this.#withEngine((engine) => engine.dropEndedUsers(name));
-    for (const { taskId } of this.#folder.references(name)) await this.#folder.release(taskId!);
+  /**
+   * Removes what ended tasks have left that refers to a volume.
+   * @param taskIds those tasks; without it, the caller knows that all have ended
+   * @throws VolumeError
+   */
+  async dropEndedUsers(name: string, taskIds?: ReadonlySet<string>): Promise<void> {
+    if (!this.#folder.has(name) && this.#hasEngine())
+      return this.#withEngine((engine) => engine.dropEndedUsers(name, taskIds));
+    for (const { taskId } of this.#folder.references(name)) {
+      if (taskIds?.has(taskId!) !== false) await this.#folder.release(taskId!);
+    }
   }
 
   /**

@@ -70,7 +70,7 @@ export function volumeAccess(volumes: NodeVolumes, noHostAccess = false, listene
       };
     }),
     unaryHandler(remove, async ({ name }) => {
-      await withStatusErrors(volumes.remove(name));
+      await withStatusErrors(volumes.removeWithEndedUsers(name));
       return {};
     }),
     unaryHandler(VolumeAccessService.findDirectories, ({ paths, takesFiles }) =>

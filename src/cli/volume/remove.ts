@@ -1,10 +1,13 @@
 import { VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
+import { taskName } from "../../model/labels/task-label.js";
+import { hasEnded } from "../../model/task-states.js";
 import { directoryOf } from "../../model/volumes/volume-directories.js";
 import { volumeNeeds } from "../../model/volumes/volume-needs.js";
 import type { Connection } from "../../operations/connection.js";
 import { ClientError } from "../../operations/failure.js";
 import { nodesToAsk } from "../../operations/nodes/ask-each-node.js";
+import { listTasks } from "../../operations/objects.js";
 import { listPins } from "../../operations/volumes/pins.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError } from "../failure.js";
@@ -26,7 +29,7 @@ const removeVolumes: Action = async (invocation) => {
     try {
       const volume = await findVolume(connection, nodes, name, "remove");
       const reason = isForced ? undefined : whyNeeded(name, volume.nodeId);
-      if (reason !== undefined) throw refusal(volume, reason);
+      if (reason !== undefined) throw await refusal(connection, volume, reason);
       await connection.call(VolumeAccessService.remove, { nodeId: volume.nodeId, name });
       if (directoryOf(name) !== undefined) {
         printWarnings(invocation.terminal, [
@@ -43,8 +46,11 @@ const removeVolumes: Action = async (invocation) => {
 };
 
 /** A volume that is mounted is refused in the node's words, because --force does not help there. */
-function refusal({ name, node, users }: LocatedVolume, reason: string): CommandError {
-  if (users.length > 0) return new CommandError(`remove ${name}: volume is in use - [${users.join(", ")}]`);
+async function refusal(connection: Connection, volume: LocatedVolume, reason: string): Promise<CommandError> {
+  const { name, node, nodeId, users } = volume;
+  const ended = (await listTasks(connection, { nodeIds: [nodeId] })).filter(hasEnded).map(taskName);
+  if (users.some((user) => !ended.includes(user)))
+    return new CommandError(`remove ${name}: volume is in use - [${users.join(", ")}]`);
   return new CommandError(
     `volume ${name} was not removed from node ${node}: ${reason}; ${directoryOf(name) ? "to make tswarm forget the volume anyway, which keeps its files" : `to delete the volume and its data from node ${node} anyway`}, add --force`,
   );

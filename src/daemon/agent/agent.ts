@@ -59,6 +59,10 @@ export class Agent {
   }
 
   /** What the node's load balancers have counted, and what it has repaired. */
+  get volumes(): Offers["volumes"] {
+    return this.#parts.volumes;
+  }
+
   get traffic(): Offers["traffic"] {
     return this.#parts.traffic;
   }

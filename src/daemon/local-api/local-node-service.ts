@@ -34,6 +34,7 @@ export interface LocalNodeHost {
   init(request: InitClusterRequest): Promise<InitClusterResponse>;
   join(request: JoinRequest): Promise<JoinResponse>;
   leave(isForced: boolean): Promise<void>;
+  volumeNames?(): Promise<readonly string[]>;
   gateway?(): Promise<GatewayStatus>;
   /** @param chosen undefined to let the node find a subnet */
   setGateway?(chosen: string | undefined): Promise<void>;
@@ -48,8 +49,9 @@ export function localNodeService(host: LocalNodeHost, log: Log) {
     init: unary((request: InitClusterRequest) => withStatusErrors(host.init(request)), log),
     join: unary((request: JoinRequest) => withStatusErrors(host.join(request)), log),
     leave: unary(async ({ force }: LeaveClusterRequest) => {
+      const names = (await host.volumeNames?.()) ?? [];
       await withStatusErrors(host.leave(force));
-      return {};
+      return { leftVolumes: { names } };
     }, log),
     ...(host.gateway && { getGateway: unary(() => withStatusErrors(host.gateway!()), log) }),
     ...(host.setGateway && {

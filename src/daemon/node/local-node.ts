@@ -222,6 +222,10 @@ export class LocalNode implements LocalNodeHost, MigratingHost {
     });
   }
 
+  async volumeNames(): Promise<readonly string[]> {
+    return (await this.#node?.agent?.volumes.names()) ?? [];
+  }
+
   gateway(): Promise<GatewayStatus> {
     return gatewayStatus(this.#context, this.#clusterUses);
   }
