@@ -161,7 +161,7 @@ export class NodeVolumes {
     return { volumes: [...stored.volumes, ...directories.volumes], ...(problem !== undefined && { problem }) };
   }
 
-  /** Lists the named volumes, and never fails. If the engine does not answer, its volumes are those that tasks mount. */
+  /** Lists the named volumes, and never fails. While the engine is silent, it adds those that tasks mount. */
   async names(): Promise<readonly string[]> {
     const listed = await within(NAMES_TIMEOUT_MS, this.list()).catch(() => undefined);
     const mounted = listed && !listed.problem ? [] : this.#tasks().flatMap(volumeUses);

@@ -282,7 +282,7 @@ function listRefusal({ snapshot, histories }: Evidence, caller: Service, call: C
   return client && callee ? clientRefusal(callee, port, client) : undefined;
 }
 
-/** Returns the service that is called at the caller's own node, if it has a list of clients there or has just had one. */
+/** Returns the service that is called at the caller's own node, if it has or has just had a list of clients. */
 function guardedOnOwnNode(
   snapshot: ClusterSnapshot,
   { to, address, seenBy, protocol, port }: Call,

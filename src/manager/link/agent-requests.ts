@@ -12,7 +12,10 @@ import type {
 import type { Clock } from "../../async/clock.js";
 import type { ResponseStream } from "../../rpc/server-call.js";
 
-/** A request that the agents of every release answer, and with next to nothing, because no network has this id and nobody waits for this number. */
+/**
+ * A request that the agents of every release answer, and with next to nothing, because no network has this id and
+ * nobody waits for this number.
+ */
 const PING: ManagerMessage = {
   message: { $case: "observe", value: { requestId: 0, networkId: "none", serviceId: "" } },
 };
@@ -72,7 +75,10 @@ export class AgentRequests {
     if (stream && !stream.blocked) stream.send(PING);
   }
 
-  /** Asks a node's agent what its kernel holds. @throws Error when the agent is not linked, or does not answer in time */
+  /**
+   * Asks a node's agent what its kernel holds.
+   * @throws Error when the agent is not linked, or does not answer in time
+   */
   async observe(nodeId: string, request: ObserveRequest, timeoutMs: number): Promise<ObserveResult> {
     const link = this.#links.get(nodeId);
     if (!link) throw new Error("the node's tswarmd is not connected to the leading manager");
@@ -84,7 +90,10 @@ export class AgentRequests {
     return answer.value;
   }
 
-  /** Asks a node's agent what its load balancers have counted. @returns the report, or what is the matter with the node */
+  /**
+   * Asks a node's agent what its load balancers have counted.
+   * @returns the report, or what is the matter with the node
+   */
   async traffic(
     nodeId: string,
     query: Omit<TrafficQuery, "requestId">,

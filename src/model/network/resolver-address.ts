@@ -1,2 +1,2 @@
-/** The address of the node's resolver in every sandbox. A task that names it as its server asks as it does without any. */
+/** The address of the node's resolver in every sandbox. Naming it as a task's server changes nothing. */
 export const RESOLVER_ADDRESS = "127.0.0.11";
