@@ -29,6 +29,7 @@ import { budgetProblems } from "./services/budget-problems.js";
 import { spreadProblems } from "./services/crowded-replicas.js";
 import { discardedSettingProblems } from "./services/discarded-settings.js";
 import { failedHookProblems } from "./services/failed-hooks.js";
+import { frozenProblems } from "./services/frozen-tasks.js";
 import { memoryKillProblem, rollbackProblem } from "./services/past-failures.js";
 import { pullProblems } from "./services/pull-problems.js";
 import { restoredScheduleProblem } from "./services/schedule-problems.js";
@@ -149,6 +150,7 @@ export const KINDS = table({
   "node-memory": { inReports: hostResourceProblems },
   "node-cpu": {},
   "task-limit": { inReports: taskLimitProblems },
+  "task-frozen": { inReports: frozenProblems },
   // Each second loses data, so it is sent at once, and not again when only the warning is left.
   "second-server": { inReports: secondServerProblems, state: "error", leastAgeMs: 60_000 },
   "engine-warning": { inReports: discardedSettingProblems },

@@ -201,6 +201,8 @@ export interface TaskController {
   shutdown(): Promise<void>;
   /** Whether `shutdown` has sent SIGKILL because the grace period had ended. */
   readonly wasKilled?: boolean;
+  /** Whether the task was frozen from outside, as `wait` has last seen it. */
+  readonly isFrozen?: boolean;
   /**
    * Does the same as `shutdown`, and spends more effort on making sure that nothing of the task runs or can still start. A runtime whose
    * `shutdown` leaves no doubt needs none.

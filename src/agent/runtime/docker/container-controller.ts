@@ -70,6 +70,7 @@ const WAIT_OVER = new Error("the container's end is no longer awaited");
 
 export class ContainerController implements TaskController {
   wasKilled = false;
+  isFrozen = false;
   readonly #task: ContainerTask;
   readonly #files: ContainerFiles;
   readonly #deps: ContainerDependencies;
@@ -407,8 +408,10 @@ export class ContainerController implements TaskController {
     const { containers } = this.#deps;
     if (this.#isOverWithoutEngine() && !this.#files.areThere()) return HOST_RESTARTED;
     void killEarlierCommands(this.#files.commandsFolder).catch(() => {});
-    const hasEnded = ({ State: { Running: isRunning, Status: status } }: ContainerDetails) =>
-      !isRunning && status !== "created";
+    const hasEnded = ({ State: { Running: isRunning, Status: status } }: ContainerDetails) => {
+      this.isFrozen = status === "paused";
+      return !isRunning && status !== "created";
+    };
     const found = await this.#untilEnd(hasEnded, this.#detached.signal);
     this.#hasExited = true;
     // What fails here is done when the task is removed.

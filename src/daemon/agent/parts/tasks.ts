@@ -37,6 +37,10 @@ export function worker({ options: { nodeId, settings, log }, parts, all }: PartC
       failures.catchUp();
     },
     stop: () => offers.stop(),
+    report() {
+      const ids = offers.tasks().flatMap(({ id }) => (offers.controller(id)?.isFrozen ? id : []));
+      return ids.length > 0 ? { frozenTasks: { ids } } : {};
+    },
   };
 }
 

@@ -80,7 +80,10 @@ check("a container that is removed by hand has failed; nothing of its task stays
 check("a container that is paused by hand runs on, and can be stopped", async (t) => {
   const { controller, id } = await begin();
   const ended = controller.wait();
-  bed.docker("pause", id);
+  for (const command of ["pause", "unpause", "pause"]) {
+    bed.docker(command, id);
+    await until(`the ${command} is noticed`, () => controller.isFrozen === (command === "pause"));
+  }
   t.true(await controller.isRunning());
   await controller.shutdown();
   t.deepEqual(await ended, { code: 0 });
