@@ -62,7 +62,9 @@ async function removesAfterEnd(t: ExecutionContext, cluster: Cluster): Promise<v
   const flags = `--name once --restart-condition none --no-resolve-image --pull never --image ${IMAGE}`;
   cluster.control(`service create --detach ${flags} --mount source=scratch,target=/data -- true`.split(" "));
   await cluster.until("the task has ended", () => /Complete/.test(cluster.control(["service", "ps", "once"])));
-  t.throws(() => cluster.control(["volume", "rm", "scratch"]), { message: /service once references it\s+Use --force/ });
+  t.throws(() => cluster.control(["volume", "rm", "scratch"]), {
+    message: /service once references it\s.*add --force/,
+  });
   t.is(cluster.control(["volume", "rm", "--force", "scratch"]), "scratch\n");
   t.throws(() => cluster.control(["volume", "rm", "--force", "data"]), { message: /volume is in use/ });
   cluster.control(["service", "rm", "once"]);
