@@ -176,7 +176,7 @@ function inactiveCause(
   const running = slots.flatMap(({ state, tasks }) => (state === "running" ? tasks.slice(0, 1) : []));
   if (running.length === 0) {
     const isScalable = service.spec?.mode?.$case === "replicated" && slots.length === 0;
-    const cause = summary.replace(/^it /, "the service ");
+    const cause = isScalable ? "the service is scaled to 0" : summary;
     return { cause, command: isScalable ? scaleService(name, 1) : tsctl("service ps", name) };
   }
   // The leader's count may be a moment older than the tasks, and an update a moment away.
