@@ -38,6 +38,7 @@ export default {
     TEST_SEED: seed,
     // Some tests start AVA themselves.
     TEST_FILES: "",
+    ...(process.env.TEST_COVERAGE && { NODE_V8_COVERAGE: process.env.TEST_COVERAGE, TEST_COVERAGE: "" }),
     ...((series === "promises" || series === "timed") && {
       // For the daemons. The tests themselves stay on the machine's Node, as tsctl does on a laptop.
       PATH: packagedNodePath(),
@@ -45,5 +46,8 @@ export default {
       TEST_IMAGE_STORE: process.env.TEST_IMAGE_STORE || "containerd",
     }),
   },
-  require: process.env.TEST_STALL_MS ? ["./build/scripts/stalls.js"] : [],
+  require: [
+    ...(process.env.TEST_STALL_MS ? ["./build/scripts/stalls.js"] : []),
+    ...(process.env.TEST_COVERAGE ? ["./build/scripts/coverage/own-process.js"] : []),
+  ],
 };

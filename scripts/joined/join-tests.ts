@@ -2,14 +2,14 @@
  * Groups the files of `npm test`. AVA starts a process for each file, and loading and warming up the modules there
  * takes seconds, far more than most tests. So it runs generated files in build/test/joined, which import many each.
  *
- * usage: join-tests.js [unit]   prints the files for TEST_FILES of ava.config.mjs
+ * usage: join-tests.js [unit | in-process]   prints the files for TEST_FILES of ava.config.mjs
  */
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { FIRST } from "../series/list.js";
 import { pathOf, select } from "../series/select.js";
 import { entryText, JOINED, redirectAva } from "./entry-file.js";
-import { kindOf, type TestKind } from "./test-kind.js";
+import { kindOf, startsHosts, type TestKind } from "./test-kind.js";
 
 /** How many files share a process. */
 const GROUP_SIZES: Readonly<Record<TestKind, number>> = { hosts: 8, io: 50, unit: 100, alone: 1 };
@@ -34,7 +34,16 @@ function allGroups(): string[][] {
   return [...first, ...mixed, ...hosts, ...groupsOf("unit"), ...groupsOf("alone")];
 }
 
-const groups = process.argv[2] === "unit" ? groupsOf("unit") : allGroups();
+/** The files that start no hosts. Those of FIRST take minutes. */
+function inProcessGroups(): string[][] {
+  return [...groupsOf("io"), ...groupsOf("unit"), ...groupsOf("alone").filter((group) => !group.some(startsHosts))];
+}
+
+const choices: Readonly<Record<string, () => string[][]>> = {
+  unit: () => groupsOf("unit"),
+  "in-process": inProcessGroups,
+};
+const groups = (choices[process.argv[2] ?? ""] ?? allGroups)();
 for (const [index, group] of groups.entries()) {
   const number = String(index + 1).padStart(2, "0");
   writeFileSync(join(JOINED, `${number}.test.js`), entryText(group));

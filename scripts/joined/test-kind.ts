@@ -47,6 +47,16 @@ function readModule(path: string): Module {
 
 /** @param name a test file, as scripts/series/list.ts names it */
 export function kindOf(name: string): TestKind {
+  const kinds = kindsOfModules(name);
+  return KINDS.find((kind) => kinds.has(kind))!;
+}
+
+/** Also true of those files of the kind `alone` that start daemons or engines. */
+export function startsHosts(name: string): boolean {
+  return kindsOfModules(name).has("hosts");
+}
+
+function kindsOfModules(name: string): ReadonlySet<TestKind> {
   const paths = new Set([join(TESTS, `${name}.test.js`)]);
   const kinds = new Set<TestKind>();
   for (const path of paths) {
@@ -55,5 +65,5 @@ export function kindOf(name: string): TestKind {
     kinds.add(module.kind);
     for (const imported of module.imports) paths.add(imported);
   }
-  return KINDS.find((kind) => kinds.has(kind))!;
+  return kinds;
 }
