@@ -29,7 +29,7 @@ test("doctor warns of a gossip port that is held or closed, and still succeeds",
       state: "warn",
       remedy: "nft insert rule ip user input ip saddr 192.0.2.2 tcp dport 7946 accept",
     },
-    { name: "gossip 7946/udp", state: "pass" },
+    { name: "gossip 7946/udp", state: "pass", traffic: "nodes" },
     { name: "gossip", state: "note" },
   ]);
   t.regex(gossip[0]!.reason, new RegExp(`^7946/udp is in use by .+ \\(pid ${process.pid}\\)$`));

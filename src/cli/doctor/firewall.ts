@@ -1,7 +1,7 @@
 /** Checks whether this host's firewalls let a node's packets pass, whichever program manages them. */
 
 import { configuredForwarding, isForwarding } from "../../../netns/host-firewall/forwarding-setting.js";
-import { findOpenRoute, type TrafficPath } from "../../../netns/host-firewall/traffic-paths.js";
+import { findOpenRoute, type TrafficPath, type TrafficPathName } from "../../../netns/host-firewall/traffic-paths.js";
 import { GATEWAY_BRIDGE } from "../../../overlay/names.js";
 import type { NodeInfoResponse } from "../../api/generated/tswarm/v1/node.js";
 import { attempt } from "../../async/attempt.js";
@@ -10,10 +10,19 @@ import { ENCRYPTIONS } from "../../model/encryption/network-encryption.js";
 import { about, say } from "../../model/findings/finding.js";
 import { DEFAULT_DATA_PATH_PORT, encryptedTraffic } from "../../model/network/data-path.js";
 import { GOSSIP_PORT } from "../../model/network/gossip-port.js";
-import type { DoctorFinding } from "./json.js";
+import type { DoctorFinding, Traffic } from "./json.js";
 import type { OtherNodes } from "./other-nodes.js";
 
 type Addresses = readonly string[];
+
+const TRAFFIC: Readonly<Record<TrafficPathName, Traffic>> = {
+  "to tasks": "tasks",
+  "from tasks": "tasks",
+  tunnels: "nodes",
+  IPsec: "nodes",
+  WireGuard: "nodes",
+  manager: "nodes",
+};
 
 /** Checks the host's firewalls. @param info the daemon's answer, undefined when it does not answer */
 export function checkTraffic(info: NodeInfoResponse | undefined, others?: OtherNodes): readonly DoctorFinding[] {
@@ -29,7 +38,7 @@ export function checkTraffic(info: NodeInfoResponse | undefined, others?: OtherN
       ...encryptedTraffic(new Set(encryptions), vxlanPort),
       ...(managerPort === undefined ? {} : { managerPort }),
     });
-    return [...paths.map(pathFinding), checkRouting()];
+    return [...paths.map((path) => carrying(TRAFFIC[path.name], pathFinding(path))), checkRouting()];
   } catch (error) {
     const { unknown } = about("all", { describe: "the host's firewalls" });
     return [unknown("unread", (error as Error).message, "run tsctl as root")];
@@ -38,9 +47,9 @@ export function checkTraffic(info: NodeInfoResponse | undefined, others?: OtherN
 
 /** Checks the gossip port in the host's firewalls. @returns nothing where they cannot be read, which {@link checkTraffic} reports */
 export function checkGossipPort({ dataPath }: OtherNodes): readonly DoctorFinding[] {
-  return (["tcp", "udp"] as const).flatMap((protocol) =>
-    checkIncoming("gossip", "gossip from other nodes", protocol, GOSSIP_PORT, dataPath),
-  );
+  return (["tcp", "udp"] as const)
+    .flatMap((protocol) => checkIncoming("gossip", "gossip from other nodes", protocol, GOSSIP_PORT, dataPath))
+    .map((finding) => carrying("nodes", finding));
 }
 
 /** Does the same for the ports of the ingress proxy, whose packets are not forwarded as those of published ports are. */
@@ -48,7 +57,7 @@ export function checkProxyPorts(): readonly DoctorFinding[] {
   return [
     ...checkIncoming("HTTP", "clients of the HTTPS proxy, and the CA's validation", "tcp", 80),
     ...checkIncoming("HTTPS", "clients of the HTTPS proxy", "tcp", 443),
-  ];
+  ].map((finding) => carrying("proxy", finding));
 }
 
 /** Checks again the published ports that the agent has found closed. */
@@ -60,13 +69,18 @@ export function checkClosedPorts(info: NodeInfoResponse | undefined): readonly D
   return closed.map(({ protocol, port, blockedBy }) => {
     const { warning } = about(`published port ${port}/${protocol}`, { describe: "clients of a published port" });
     const advice = "allow the port's clients in that firewall chain, or do not publish the port";
-    return warning("blocked", say`blocked by ${blockedBy}`, advice);
+    return carrying("port", warning("blocked", say`blocked by ${blockedBy}`, advice));
   });
 }
 
 function checkIncoming(name: string, describe: string, protocol: "tcp" | "udp", port: number, nodes?: Addresses) {
   const obstacles = attempt(() => checkNodePort(protocol, port, nodes));
   return obstacles ? [pathFinding({ name: `${name} ${port}/${protocol}`, describe, obstacles })] : [];
+}
+
+/** Says in the JSON of a path what it is for. `tsctl setup` chooses by that. */
+export function carrying(traffic: Traffic, finding: DoctorFinding): DoctorFinding {
+  return { ...finding, details: { ...finding.details, traffic } };
 }
 
 /** A path that is blocked is a warning. */

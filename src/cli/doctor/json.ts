@@ -4,11 +4,14 @@ import { type Finding, wordsOf } from "../../model/findings/finding.js";
 export const STATES = { ok: "pass", note: "note", unknown: "unknown", warning: "warn", error: "fail" } as const;
 const ENGINE_STATES = { ok: "yes", note: "advice", unknown: "unknown", warning: "no", error: "no" } as const;
 
+/** What a path through the host's firewall is for: tasks, other nodes, the HTTPS proxy, or a published port. */
+export type Traffic = "tasks" | "nodes" | "proxy" | "port";
+
 export interface DoctorFinding extends Finding {
   /** What the check is for. */
   readonly describe?: string;
   /** Further fields of its JSON. */
-  readonly details?: { readonly restrictedBy?: string; readonly [field: string]: unknown };
+  readonly details?: { readonly traffic?: Traffic; readonly restrictedBy?: string; readonly [field: string]: unknown };
 }
 
 export type FindingJson = ReturnType<typeof findingJson>;

@@ -10,7 +10,7 @@ import { about, say } from "../../model/findings/finding.js";
 import { ALLOW_FROM_LABEL, allowsClient, type TransportPort } from "../../model/network/allow-lists.js";
 import { nativePortsText } from "../../model/ports/native-ports.js";
 import { type PortRange, portRanges, publishedText } from "../../model/ports/port-ranges.js";
-import { pathFinding } from "./firewall.js";
+import { carrying, pathFinding } from "./firewall.js";
 import type { DoctorFinding } from "./json.js";
 
 /** A global address that is not assigned to anybody. */
@@ -26,7 +26,8 @@ export async function checkIpv6Firewall(
   try {
     const paths = checkForwardedIpv6(GATEWAY_BRIDGE, { hasNativePorts: nativePorts.length > 0, hasOutbound });
     const unlisted = nativePorts.filter((port) => isForStrangers(port, services));
-    return [...paths.map(pathFinding), ...(unlisted.length > 0 ? [await checkNativePorts(unlisted)] : [])];
+    const findings = paths.map((path) => carrying("tasks", pathFinding(path)));
+    return [...findings, ...(unlisted.length > 0 ? [await checkNativePorts(unlisted)] : [])];
   } catch (error) {
     const { unknown } = about("IPv6", { describe: "the host's IPv6 rules" });
     return [unknown("unread", (error as Error).message, "run tsctl as root")];

@@ -93,7 +93,6 @@ function commandOf(workload: Workload): readonly string[] {
 
 /** Describes the networks, resources, placement, log driver and restart policy of a task. */
 export function taskSpecSections(task: TaskSpec | undefined, networkOf: NameOf): Section[] {
-  const placement = task?.placement;
   return [
     [
       "Networks",
@@ -101,6 +100,14 @@ export function taskSpecSections(task: TaskSpec | undefined, networkOf: NameOf):
         [networkOf(target), ...aliases.map((alias) => `alias=${alias}`)].join(" "),
       ),
     ],
+    ...taskSettingSections(task),
+  ];
+}
+
+/** The same without the networks, which a task shows with its addresses. */
+export function taskSettingSections(task: TaskSpec | undefined): Section[] {
+  const placement = task?.placement;
+  return [
     ["Limits", resourcesText(task?.resources?.limits)],
     [
       "Reservations",

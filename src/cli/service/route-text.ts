@@ -24,8 +24,7 @@ export function routeSections(spec: ServiceSpec | undefined): Section[] {
   const [main, ...named] = serviceRouting(spec)?.routes ?? [];
   if (!main) return [];
   if (hasHostlessCheck(spec?.annotations?.labels)) {
-    const shown = detailsOf(main).filter(([name]) => name === "Port" || name === "Fallback for");
-    return [["Route check", [["Path", main.check!], ...shown]]];
+    return [["Route check", [["Path", main.check!], portRow(main), fallbackForRow(main)]]];
   }
   return [
     ["HTTP routes", [...detailsOf(main), ...named.map((route): Section => [`Route ${route.name}`, detailsOf(route)])]],
@@ -34,20 +33,31 @@ export function routeSections(spec: ServiceSpec | undefined): Section[] {
 
 /** A named route is shown with what it inherits. */
 function detailsOf(route: HttpRoute): Section[] {
-  const { hosts, paths, target, weight, certificate, redirect, upstream, stripsPrefix, layers } = route;
+  const { hosts, paths, weight, certificate, redirect, upstream, stripsPrefix, layers } = route;
   const settings = Object.entries<string>(Object.assign({}, ...layers.filter((layer) => typeof layer !== "string")));
   return [
     ["Hosts", hosts],
     ["Paths", paths],
-    ["Port", target && !redirect ? `${target.port} ${target.isTls ? "https" : target.isH2c ? "h2c" : "http"}` : ""],
+    portRow(route),
     ["Redirect", redirect ? `${redirect.location} (${redirect.status})` : ""],
     ["Upstream", upstream && !redirect ? upstream.url + (upstream.skipsVerification ? " (not verified)" : "") : ""],
     ["Strip prefix", stripsPrefix ? "yes" : ""],
     ["Fallback", route.fallback ?? ""],
-    ["Fallback for", route.fallbackFor?.join(", ") ?? ""],
+    fallbackForRow(route),
     ["Weight", weight?.toString() ?? ""],
     ["Certificate", formatCertificateSource(certificate)],
     ["Policies", [...(layers.includes(NONE) ? [NONE] : []), ...policiesOf(route)].join(", ")],
     ["Settings", settings.map((pair) => pair.join("=")).sort()],
   ];
+}
+
+function portRow({ target, redirect }: HttpRoute): Section {
+  return [
+    "Port",
+    target && !redirect ? `${target.port} ${target.isTls ? "https" : target.isH2c ? "h2c" : "http"}` : "",
+  ];
+}
+
+function fallbackForRow(route: HttpRoute): Section {
+  return ["Fallback for", route.fallbackFor?.join(", ") ?? ""];
 }

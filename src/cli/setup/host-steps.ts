@@ -9,6 +9,7 @@ import type { FindingJson } from "../doctor/json.js";
 import { changeHost } from "../hosts/scripts/change.js";
 import { installOnHost } from "../hosts/scripts/install.js";
 import { SCRIPT_HEAD } from "../hosts/scripts/system.js";
+import { blockedPaths } from "./blocked-paths.js";
 import { packageOf } from "./host-checks.js";
 import type { HostPlan, SetupPlan } from "./plan.js";
 import { OPEN_UFW, ufwArguments } from "./ufw.js";
@@ -22,9 +23,6 @@ export interface HostWork {
 }
 
 const NO_ANSWER = /Deadline exceeded|ECONNREFUSED|EHOSTUNREACH|ENETUNREACH/;
-
-/** Doctor's names for the ways through a firewall. Those of single ports end with the port, as in "HTTP 80/tcp". */
-const PATH_NAME = /^(IPv6 )?((to|from) tasks|tunnels|IPsec|WireGuard|manager)$|\d\/(tcp|udp)$/;
 
 const START = `for unit in docker.service tswarm-manager.path tswarmd.service; do
   systemctl cat $unit >/dev/null 2>&1 || continue
@@ -93,19 +91,7 @@ export async function firewallAdvice({ plan, login }: HostWork, all: SetupPlan):
   // The host knows no node that has yet to join.
   const flags = otherAddresses(plan, all).flatMap((address) => ["--node-addr", address]);
   const { firewall, gossip, ingress } = await askDoctor(login, flags);
-  // A cluster of one host needs only the paths to and from its tasks.
-  const needed = flags.length > 0 ? [...firewall, ...gossip] : firewall.filter(({ name }) => name.endsWith(" tasks"));
-  const blocked = [...needed, ...ingress].filter(({ name, state }) => state === "warn" && PATH_NAME.test(name));
-  const { warning } = about(plan.facts.label);
-  const commands = [...new Set(blocked.flatMap(({ restrictedBy, remedy }) => (restrictedBy ? [] : remedy)))];
-  const text =
-    "the host's firewall blocks some of the cluster's traffic; run these commands on the host, and make the rules permanent:";
-  return [
-    ...(commands.length > 0 ? [warning("blocked", text, { command: commands.join("\n") })] : []),
-    ...blocked.flatMap(({ restrictedBy, remedy }) =>
-      restrictedBy ? warning("restricted", say`${restrictedBy} drops packets for tasks`, remedy) : [],
-    ),
-  ];
+  return blockedPaths(plan.facts.label, [...firewall, ...gossip, ...ingress], flags.length > 0);
 }
 
 /** Says what is wrong with the restic that a host has now. The system's own may be too old. @throws SshError */

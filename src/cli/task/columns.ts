@@ -57,14 +57,18 @@ export function taskColumns(
   nodeOf: NameOf,
   options: TaskColumnOptions,
 ): Column<TaskRow>[] {
-  const columns: Column<TaskRow>[] = [
+  const nodeColumn: Column<TaskRow> = {
+    title: "NODE",
+    value: ({ task }) => nodeCell(task, nodeOf, options.nodeStateOf),
+  };
+  return [
     { title: "ID", priority: "low", value: ({ task }) => shortId(invocation, task.id) },
     {
       title: "NAME",
       value: ({ task, replaced }) => `${replaced ? "\\_ " : ""}${displayName(task, nodeOf)}`,
     },
     ...imageColumn(tasks, invocation.flags.trunc === false),
-    { title: "NODE", value: ({ task }) => nodeCell(task, nodeOf, options.nodeStateOf) },
+    ...(options.withNode ? [nodeColumn] : []),
     { title: "DESIRED STATE", priority: "medium", value: ({ task }) => capital(taskState(task.desiredState)) },
     { title: "CURRENT STATE", value: ({ task }) => currentState(task, invocation.terminal.now()) },
     ...roleColumn(tasks),
@@ -72,7 +76,6 @@ export function taskColumns(
     { title: "PORTS", priority: "high", holds: "list", value: ({ task }) => taskPorts(task).join(", ") },
     ...silenceColumn(invocation, tasks, options),
   ];
-  return options.withNode ? columns : columns.filter(({ title }) => title !== "NODE");
 }
 
 /** Returns one element of the JSON of a list of tasks. */

@@ -6,11 +6,10 @@ import { taskShape } from "../docker-json.js";
 import { inspectEach } from "../inspect.js";
 import type { Action } from "../invocation.js";
 import { withTemplates } from "../leaf-command.js";
-import { type NameOf, namesOf } from "../names.js";
 import { renderSections, type Section } from "../render/sections.js";
 import { timestampText } from "../render/time-ago.js";
 import { currentState, labelLines, taskState } from "../render/words.js";
-import { PAYLOADS, runtimeSections, taskSpecSections } from "../service/describe.js";
+import { PAYLOADS, runtimeSections, taskSettingSections } from "../service/describe.js";
 import { formatTaskPorts } from "../values/port.js";
 import { nodesOf, type TaskNodes } from "./nodes.js";
 
@@ -23,20 +22,14 @@ export const inspectTasks: Action = async (invocation) => {
     // The report says the same as the message and the error.
     toJson: (task) => Task.toJSON({ ...task, status: task.status && { ...task.status, report: undefined } }),
     payloads: PAYLOADS,
-    describe: async (task) =>
-      describe(
-        task,
-        await nodesOf(invocation, connection, [task]),
-        await namesOf(invocation, connection, "network", task.spec?.networks.map(({ target }) => target) ?? []),
-        invocation.terminal.now(),
-      ),
+    describe: async (task) => describe(task, await nodesOf(invocation, connection, [task]), invocation.terminal.now()),
   });
 };
 
 /** Defines `tsctl task inspect` and its flags. */
 export const TASK_INSPECT_COMMAND: CommandDefinition = { configure: withTemplates, run: inspectTasks };
 
-function describe(task: Task, { nodeOf, silentSinceOf }: TaskNodes, networkOf: NameOf, nowMs: number): string {
+function describe(task: Task, { nodeOf, silentSinceOf }: TaskNodes, nowMs: number): string {
   const silentMs = isWithNode(task) ? silentSinceOf?.(task.nodeId) : undefined;
   const status = task.status;
   const container = status?.runtimeStatus?.$case === "container" ? status.runtimeStatus.value : undefined;
@@ -68,7 +61,7 @@ function describe(task: Task, { nodeOf, silentSinceOf }: TaskNodes, networkOf: N
       ),
     ],
     ["Runs", runtimeSections(task.spec)],
-    ...taskSpecSections(task.spec, networkOf).filter(([name]) => name !== "Networks"),
+    ...taskSettingSections(task.spec),
   ];
   return renderSections(sections);
 }
