@@ -1,6 +1,7 @@
 /** One of Docker's managers may lead from the moment at which it is a member, so the store must be ready for it before. */
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
+import { status } from "@grpc/grpc-js";
 import test from "ava";
 import { RaftMembershipService } from "../../../src/api/generated/docker/swarmkit/v1/raft.js";
 import { NodeRole } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
@@ -44,8 +45,27 @@ test("before a dockerd that has not registered becomes a member, tasks have its 
   const client = openChannel(grpcTarget(`127.0.0.1:${remotePort}`), credentials, true);
   t.teardown(() => client.close());
   const addr = `127.0.0.1:${(joiner.address() as AddressInfo).port}`;
-  await t.throwsAsync(callUnary(client, RaftMembershipService.join, { addr }, { timeoutMs: 60_000 }));
+  await t.throwsAsync(callUnary(client, RaftMembershipService.join, { addr }, { timeoutMs: 60_000 }), {
+    message: /joining manager cannot be reached/,
+  });
   t.deepEqual(atProbe, { oldForms: 0, statuses: 0 });
   await writeStatuses(store, raft!);
   t.is(observe().statuses, 0);
+});
+
+test("a demoted node cannot join Raft with the manager's certificate that it still has", async (t) => {
+  const { store, raft, remotePort } = (await TestCluster.start(t, 0)).manager;
+  await admit(store, nodeId(2), NodeRole.MANAGER);
+  const credentials = agentIdentity(store, nodeId(2), NodeRole.MANAGER).channelCredentials();
+  await store.update((tx) => {
+    const node = tx.get("node", nodeId(2))!;
+    tx.update("node", { ...node, spec: { ...node.spec!, desiredRole: NodeRole.WORKER } });
+  });
+  const client = openChannel(grpcTarget(`127.0.0.1:${remotePort}`), credentials, true);
+  t.teardown(() => client.close());
+  const addr = `127.0.0.1:${remotePort}`;
+  await t.throwsAsync(callUnary(client, RaftMembershipService.join, { addr }, { timeoutMs: 60_000 }), {
+    code: status.PERMISSION_DENIED,
+  });
+  t.is(raft!.members().length, 1);
 });

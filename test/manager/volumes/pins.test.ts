@@ -244,6 +244,27 @@ test("an external NFS volume runs only where it is defined, and leaves a node th
   t.regex(world.reason("db")!, /^volume data is defined only on b, c, where the task cannot run/);
 });
 
+test("a volume on NFS is neither pinned nor moved", async (t) => {
+  const world = await VolumeWorld.of(t);
+  for (const node of ["b", "c"]) world.put(node, "data", { options: NFS, rows: [] });
+  await world.deploy("db");
+  const before = world.running("db");
+  await t.throwsAsync(world.volumes.pins.pin("data", "c"), { message: /cannot be pinned, because it is remote/ });
+  await t.throwsAsync(world.volumes.pins.startMove({ name: "data", toNodeId: "a" }), { message: /nothing to move/ });
+  await t.throwsAsync(world.volumes.pins.cancelMove({ name: "data" }), { message: /is not moving/ });
+  await world.settle();
+  t.deepEqual([world.copies(), world.running("db")], [["b", "c"], before]);
+});
+
+test("a volume is not pinned to a node that does not say whether it has a copy", async (t) => {
+  const world = await VolumeWorld.of(t);
+  await world.deploy("db");
+  world.put("b");
+  world.silent.add("b");
+  await t.throwsAsync(world.volumes.pins.pin("data", "b"), { message: /^node b did not report whether it has/ });
+  t.is(world.pin()?.nodeId, "a");
+});
+
 test("several copies are listed, and the operator chooses", async (t) => {
   const world = await VolumeWorld.of(t);
   world.put("a");
