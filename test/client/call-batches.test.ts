@@ -159,7 +159,7 @@ test("calls fail when the manager goes away, and the next ones find it again", a
     t.is(((ended as PromiseRejectedResult).reason as CallFailure).code, status.UNAVAILABLE);
   }
   rmSync(join(t.context.directory, "control.sock"), { force: true });
-  await t.throwsAsync(get("one"));
+  await t.throwsAsync(get("one"), { code: "ENOENT" });
   const next = await bed(t.context, answering);
   t.is(await next.get("one"), "one seen one");
   t.is(await get("one"), "one seen one");

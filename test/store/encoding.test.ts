@@ -170,7 +170,7 @@ test("cut or damaged entries are refused, never read past their end", (t) => {
       const { length } = codec.decode(cut, () => undefined);
       t.is(length, 0, `cut at ${end}`);
     } catch (error) {
-      t.true(error instanceof Error);
+      t.true(error instanceof RangeError, `cut at ${end}: ${error}`);
     }
   }
 });

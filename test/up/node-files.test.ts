@@ -151,7 +151,9 @@ test("a file that was replaced on request is kept, and follows again", (t) => {
 test("no copy leaves its volume through a link, and no file is replaced without one", (t) => {
   const { folder, sh, content } = newVolume(t);
   sh("printf x >a; ln -s ../outside .tswarm-replaced");
-  t.throws(() => replaceFiles(folder, { subpath: "", files: filesOf({ a: "2" }), isInPlace: true }));
+  t.throws(() => replaceFiles(folder, { subpath: "", files: filesOf({ a: "2" }), isInPlace: true }), {
+    code: "ENOTDIR",
+  });
   t.is(content(), "a:x");
   t.is(sh("ls -A ../outside"), "");
 });

@@ -75,5 +75,5 @@ test("--credential-helper takes a registry with an optional path, and a name", (
     "gcr.io=../sh",
     "docker.io=gcr",
   ])
-    t.throws(() => credentialHelpers(text, first), undefined, text);
+    t.throws(() => credentialHelpers(text, first), { code: "commander.invalidArgument" }, text);
 });

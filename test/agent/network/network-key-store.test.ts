@@ -40,8 +40,10 @@ test("keys are there again after a restart, and nobody else on the host can read
   t.is(statSync(file).mode & 0o777, 0o600);
   const again = new NetworkKeyStore(file, silent);
   t.deepEqual({ ...again.ring, agreedSinceMs: 0 }, { ...keys.ring, agreedSinceMs: 0 });
+  const { ino } = statSync(file);
   again.learn(KEYS);
-  t.is(again.ring.keys, again.ring.keys);
+  again.save();
+  t.is(statSync(file).ino, ino, "keys that are known already are not written again");
   t.deepEqual(readdirSync(join(file, "..")), ["keys.json"]);
 });
 

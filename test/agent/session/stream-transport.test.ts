@@ -160,7 +160,7 @@ test("the end of the stream rejects all pending calls", async (t) => {
   await until(() => bed.heard.length === 3);
   bed.fail(status.NOT_FOUND, "node not registered: heartbeat timed out");
   t.true((await t.throwsAsync<DispatcherError>(beat)).sessionInvalid);
-  await t.throwsAsync(sent);
+  t.true((await t.throwsAsync<DispatcherError>(sent)).sessionInvalid);
   await until(() => bed.ends.length === 1);
   t.true(bed.ends[0]!.sessionInvalid);
 });

@@ -151,6 +151,7 @@ test("changed driver options are refused with the node and the command, but not 
   await t.throwsAsync(check(world, "new", device("/dev/sdc")), { message });
   await t.throwsAsync(
     check(world, "db", { volumes: [{ source: "data", volumeOptions: { labels: { stack: "shop" } } }] }),
+    { message: /^volume data exists on node a with / },
   );
   t.deepEqual(await check(world, "db", {}), [], "an external volume is taken as it is");
   await world.setNode("a", "down");

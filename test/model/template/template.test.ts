@@ -170,7 +170,7 @@ test("a check finds errors in branches that are not taken, and ignores those tha
   ]) {
     t.notThrows(() => check(text), text);
   }
-  t.throws(() => check("{{.Labels.nope}}"));
+  t.throws(() => check("{{.Labels.nope}}"), { message: /has no key nope/ });
   t.notThrows(() => check("{{.Labels.nope}}", "sample"));
   t.throws(() => check("{{.Labels.nope}}{{.Nope}}", "sample"), { message: /unknown field \.Nope/ });
 });

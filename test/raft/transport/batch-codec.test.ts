@@ -75,7 +75,8 @@ test("bytes that are no batch are refused with a RangeError or an Error, or read
         const { messages } = readBatch(bytes);
         for (const { entries } of messages) for (const { Data } of entries) t.true(Data.length <= bytes.length);
       } catch (error) {
-        t.true(error instanceof Error);
+        // A TypeError would mean that the reader has used a byte that is not there.
+        t.regex((error as Error).name, /^(Range)?Error$/);
       }
     },
   );

@@ -112,7 +112,7 @@ test("an unusable certificate, key or root is rejected, and the current identity
     t.throws(() => identity.replace(broken));
     t.is(identity.current, first);
   }
-  t.throws(() => new TlsIdentity({ ...first, keyPem: other.keyPem }));
+  t.throws(() => new TlsIdentity({ ...first, keyPem: other.keyPem }), { message: /key does not match/ });
 });
 
 test("a node without a certificate connects nowhere, and lets nobody in", async (t) => {
