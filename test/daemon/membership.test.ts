@@ -63,7 +63,7 @@ test("the list of other managers excludes every address of this node", (t) => {
 
 test("a stopped manager with peers needs --force to leave", (t) => {
   t.throws(() => checkLeave(MEMBER), {
-    message: /one of the cluster's 2 managers; .*tsctl leave.*--force/,
+    message: /one of the cluster's 2 managers, .*tsctl leave.*--force/,
   });
   t.notThrows(() => checkLeave({ ...MEMBER, managers: [MEMBER.managers[0]!], joinAddresses: [] }));
   t.notThrows(() => checkLeave({ ...MEMBER, role: "worker" }));

@@ -71,7 +71,7 @@ for (const [keys, reason] of REFUSED) {
     t.is(ignoredKeys(stack, EMPTY, () => true).length, 0);
     t.regex(
       ignoredKeys(stack, deployed(stack), () => false)[0]!.warning,
-      /existing service shop_web keeps running without/,
+      /service shop_web is already deployed without \w+, and keeps running that way/,
     );
   });
 }
