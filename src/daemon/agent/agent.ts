@@ -58,11 +58,11 @@ export class Agent {
     return this.#parts.attachments;
   }
 
-  /** What the node's load balancers have counted, and what it has repaired. */
   get volumes(): Offers["volumes"] {
     return this.#parts.volumes;
   }
 
+  /** What the node's load balancers have counted, and what it has repaired. */
   get traffic(): Offers["traffic"] {
     return this.#parts.traffic;
   }
