@@ -118,7 +118,7 @@ function describeWhat(step: Step): string {
     case "create-veth":
       return `add veth ${step.link} to ${step.peer.link} of ${step.peer.place}`;
     case "set-link":
-      return `set ${describeChange(step.change)} of link ${step.link}`;
+      return `set link ${step.link} ${describeChange(step.change)}`;
     case "remove-link":
       return `remove link ${step.link}${step.because.length > 0 ? ` (wrong ${step.because.join(", ")})` : ""}`;
     case "replace-route":
@@ -148,6 +148,6 @@ function describeChange(change: LinkChange): string {
   const { bridge, port, ...plain } = change;
   return Object.entries({ ...plain, ...bridge, ...port })
     .filter(([, value]) => value !== undefined)
-    .map(([name, value]) => `${name} ${value === "" ? "none" : value}`)
+    .map(([name, value]) => (name === "up" ? (value ? "up" : "down") : `${name} ${value === "" ? "none" : value}`))
     .join(", ");
 }

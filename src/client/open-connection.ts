@@ -1,6 +1,8 @@
 /** Connects to a manager or a daemon by a unix socket, TCP or SSH, and explains why that fails. */
+
 import { resolve as resolvePath } from "node:path";
 import { humanDuration } from "../api/time.js";
+import { plainConnectionError } from "../log/connection-error.js";
 import { type AuthorName, encodeAuthor } from "../model/history/author.js";
 import {
   type Connection,
@@ -187,7 +189,7 @@ function rpcError({ code, details, refusal }: CallFailure, path: string, server:
           code,
         );
       }
-      return new RpcError(details || "the cluster is not available", code);
+      return new RpcError(plainConnectionError(details) || "the cluster is not available", code);
     case Status.DEADLINE_EXCEEDED:
       return timeoutError(server);
     case Status.PERMISSION_DENIED:
@@ -201,7 +203,7 @@ function rpcError({ code, details, refusal }: CallFailure, path: string, server:
         code,
       );
   }
-  return new RpcError(details || `${statusName(code)} from tswarmd at ${where}`, code, refusal);
+  return new RpcError(plainConnectionError(details) || `${statusName(code)} from tswarmd at ${where}`, code, refusal);
 }
 
 function timeoutError({ where, timeoutMs, hints }: Server): TimeoutError {

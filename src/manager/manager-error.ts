@@ -13,8 +13,16 @@ export class ManagerStartError extends Error {
   override readonly name = "ManagerStartError";
 }
 
-/** Turns known errors into texts that say what to do; any other error is returned as it is. @param folder the folder of the log */
-export function asStartError(error: unknown, folder: string): unknown {
+/**
+ * Turns known errors into texts that say what to do; any other error is returned as it is.
+ * @param folder the folder of the log
+ * @param certificates the folder of the certificate files
+ */
+export function asStartError(
+  error: unknown,
+  folder: string,
+  certificates = "the directory of the certificate files",
+): unknown {
   if (error instanceof LogDamagedError) {
     return new ManagerStartError(
       `${join(folder, error.file)} is damaged at offset ${error.offset}: ${error.reason}. Nothing was changed. ${RECOVERY_ADVICE}`,
@@ -25,7 +33,7 @@ export function asStartError(error: unknown, folder: string): unknown {
   }
   if (error instanceof CertificateFilesError) {
     return new ManagerStartError(
-      `${error.message}. Remove the directory that holds this manager's certificate files, and this manager will request a new certificate`,
+      `${error.message}. Remove ${certificates}, and this manager will request a new certificate`,
     );
   }
   if (error instanceof CertificateError) {

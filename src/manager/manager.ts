@@ -312,7 +312,7 @@ export class Manager implements ServingManager {
         return;
       }
       if (error instanceof RaftError && error.code === "removed") return this.#removed();
-      throw asStartError(error, logFolder(this.#options.stateDir));
+      throw asStartError(error, logFolder(this.#options.stateDir), join(this.#options.stateDir, CERTIFICATES_FOLDER));
     }
     this.#member = member;
     if (this.#phase !== "starting") return;
@@ -349,7 +349,13 @@ export class Manager implements ServingManager {
 
   #fail(error: unknown): void {
     if (this.#phase === "stopping") return;
-    this.#options.onFailure?.(asStartError(error, logFolder(this.#options.stateDir)) as Error);
+    this.#options.onFailure?.(
+      asStartError(
+        error,
+        logFolder(this.#options.stateDir),
+        join(this.#options.stateDir, CERTIFICATES_FOLDER),
+      ) as Error,
+    );
   }
 }
 

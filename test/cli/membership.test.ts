@@ -91,7 +91,7 @@ test("an init with autolock that is interrupted warns of a key that nobody has s
   t.is(code, 130);
   t.regex(
     stderr,
-    /^tsctl: warning: the cluster may have a new unlock key, .*\n.*"tsctl unlock-key".*\ntsctl: interrupted\n$/,
+    /^tsctl: warning: the cluster may have a new unlock key, .*\n.*"tsctl unlock-key".*\ntsctl: interrupted, but .* may still take effect\n+.*tsctl info\n$/,
   );
 });
 

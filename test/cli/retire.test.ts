@@ -51,7 +51,7 @@ for (const [flags, reason] of [
       t.is(status, 1);
       t.regex(
         oneLine(stderr),
-        /^tsctl: nothing was changed: no other active node can run service tv; the scheduler reports: .*\n$/,
+        /^tsctl: nothing was changed: no other active node can run service tv; no suitable node .*\n$/,
       );
       t.regex(stderr, reason);
     };

@@ -147,7 +147,7 @@ export const ONE_PROBLEM: Readonly<Record<string, readonly [ClusterObjects, RegE
   ],
   "a task that hangs in a state": [
     having(WEB, (of) => task(of, { state: State.ASSIGNED, created: 400 })),
-    /web\.1 stays in the state assigned on h1/,
+    /web\.1 stays in the state "assigned" on h1/,
   ],
   "a job that has failed": [
     having(service("web", ONCE, JOB), (of) => task(of, { state: State.FAILED, err: EXIT })),

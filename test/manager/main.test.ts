@@ -170,18 +170,18 @@ test("unusable folders and files are reported", async (t) => {
   await oneLine(
     t,
     flags(third),
-    /swarm-node\.crt is missing: it is needed with swarm-node\.key and .*will request a new certificate/,
+    /swarm-node\.crt is missing: it is needed with swarm-node\.key and .*Remove \S+\/state\/certificates, .*will request a new certificate/,
   );
 });
 
 test("a manager without a cluster does not create one by itself", async (t) => {
   const dir = temporaryDirectory(t);
-  await oneLine(t, flags(dir), /^tswarm-manager: this manager has no certificate and no CA to request one from; /m);
+  await oneLine(t, flags(dir), /^tswarm-manager: this manager has no certificate; start it with --bootstrap /m);
   const support = ["--support-socket", join(dir, "agent.sock")];
   await oneLine(
     t,
     flags(dir, ...support),
-    /^tswarm-manager: cannot get a certificate for this manager: No connection established/,
+    /^tswarm-manager: cannot get a certificate for this manager: connect ENOENT \S+agent\.sock$/m,
   );
   const begun = run(t, flags(dir, ...bootstrap(dir)));
   await begun.ready;

@@ -1,7 +1,9 @@
 /** Implements tswarm.v1.ImageAccess on a node, and asks the managers through tswarm.v1.ImageNeeds. */
+
 import { type Client, type ServiceError, status } from "@grpc/grpc-js";
 import { ImageAccessService, ImageNeedsService, type NodeImage } from "../../api/generated/tswarm/v1/images.js";
 import { timestampOf } from "../../api/time.js";
+import { plainConnectionError } from "../../log/connection-error.js";
 import { callUnary } from "../../rpc/client-call.js";
 import { unavailable } from "../../rpc/status-error.js";
 import { type CallHandler, unaryHandler } from "../calls/call-handler.js";
@@ -37,7 +39,9 @@ export function namedImagesCall(
     } catch (error) {
       const { code, details, message } = error as ServiceError;
       throw new Error(
-        code === status.UNIMPLEMENTED ? "a manager runs an older tswarm; upgrade the managers" : details || message,
+        code === status.UNIMPLEMENTED
+          ? "a manager runs an older tswarm; upgrade the managers"
+          : plainConnectionError(details || message),
       );
     } finally {
       release();

@@ -11,6 +11,7 @@ import {
   type WeightedPeer,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { type Clock, systemClock } from "../../async/clock.js";
+import { plainConnectionError } from "../../log/connection-error.js";
 import type { Log } from "../../log/log.js";
 import {
   DispatcherError,
@@ -55,7 +56,6 @@ const TIMER_RESET = new Error("the timer was rescheduled");
 const UNKNOWN_FAILURE = { sessionInvalid: false, silent: false };
 /** The interval for checking whether the node's description (labels, memory, drivers) has changed. SwarmKit's agent uses the same. */
 const DESCRIBE_INTERVAL_MS = 20_000;
-const WRAPPED = /No connection established\. Last error: (?:Error: )?(.*?)\. Resolution note: ?/;
 const VALIDITY_ERROR = /certificate is not yet valid|certificate has expired/;
 
 interface OpenSession {
@@ -272,6 +272,6 @@ export class DispatcherSession {
  * the cause. Pure.
  */
 export function describeConnectionError(message: string, now: Date): string {
-  const text = message.replace(WRAPPED, "$1").trim();
+  const text = plainConnectionError(message).trim();
   return VALIDITY_ERROR.test(text) ? `${text}: this host's clock says ${now.toISOString().slice(0, 16)}Z` : text;
 }

@@ -10,6 +10,9 @@ import { backOffMs, MAX_RETRY_BACKOFF_MS } from "../retry-backoff.js";
 import type { SessionFailure } from "./dispatcher-transport.js";
 import { type StatusBatch, StatusQueue } from "./status-queue.js";
 
+/** Docker's words for a lost quorum, where our managers follow them with the particulars. */
+const GENERAL_QUORUM_ADVICE = /^.*The swarm does not have a leader\..*? half of the managers are online\.(?= )/;
+
 export type SessionInput =
   | { readonly kind: "start" }
   | { readonly kind: "stop" }
@@ -215,7 +218,8 @@ export class SessionMachine {
     const pauseMs = backOffMs(this.#failures++, this.#random(), maxBackoffMs);
     const commands = this.#close({ silent });
     this.#phase = { kind: "pausing", untilMs: nowMs + pauseMs };
-    const line = `session with the dispatcher ended: ${reason}; retrying in ${Math.round(pauseMs)} ms`;
+    const cause = reason.replace(GENERAL_QUORUM_ADVICE, "the cluster has no leader.").replace(/\.$/, "");
+    const line = `session with the dispatcher ended: ${cause}; retrying in ${Math.round(pauseMs)} ms`;
     return [...commands, { kind: "log", line }];
   }
 

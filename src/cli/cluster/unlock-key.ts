@@ -56,7 +56,10 @@ async function rotateUnlockKey(connection: Connection): Promise<string> {
 
 /** Waits for a step that makes or fetches a new unlock key. After a lost answer or Ctrl-C, the managers may need a key that nobody has seen. */
 export async function warnOfUnseenKey<T>(terminal: Terminal, step: Promise<T>): Promise<T> {
-  const interruption = new CommandError("interrupted", ExitCode.interrupted);
+  const interruption = new CommandError(
+    'interrupted, but what was already requested may still take effect; to see whether it has, run "tsctl info"',
+    ExitCode.interrupted,
+  );
   let endListening = () => {};
   const interrupted = new Promise<never>((_, reject) => {
     endListening = terminal.onInterrupt(() => reject(interruption));

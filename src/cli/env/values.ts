@@ -75,7 +75,10 @@ async function readValue({ terminal }: Invocation, name: string, file: string | 
   const isTyped = file === undefined && terminal.input.isTerminal;
   const value = isTyped
     ? await terminal.readSecret(`Value of ${name}: `)
-    : textOf(await readBytes(file ?? "-", name, terminal.input.bytes, MAX_VALUE_BYTES), name).replace(/\r?\n$/, "");
+    : textOf(await readBytes(file ?? "-", `variable ${name}`, terminal.input.bytes, MAX_VALUE_BYTES), name).replace(
+        /\r?\n$/,
+        "",
+      );
   // The command in front of a pipe may have failed.
   if (value === "") throw new UsageError(`there is no value for ${name}; to store an empty value, write ${name}=`);
   return value;

@@ -78,7 +78,7 @@ export function planRefusal({ moves, unplaced }: DrainPlan): string | undefined 
       })),
     ...unplaced.map(({ serviceName: name, reason }) => ({
       name,
-      text: `no other active node can run service ${name}; the scheduler reports: ${reason}; before you try again, make another node suitable for service ${name}, or change, scale down or remove that service`,
+      text: `no other active node can run service ${name}; ${reason}; before you try again, make another node suitable for service ${name}, or change, scale down or remove that service`,
     })),
   ];
   if (others.length === 0) return first?.text;

@@ -47,10 +47,12 @@ Examples:
     const problem = text("--problem");
     const reason = text("--reason");
     const duration = flags.value("--for", parseSpan);
-    if (another) throw new UsageError(`--${objectKind} and --${another} need a silence each`);
+    if (another)
+      throw new UsageError(`--${objectKind} cannot be combined with --${another}; run the command once for each`);
     if (!objectKind && !problem) throw new UsageError("say what to silence: --node, --stack, --service or --problem");
     if (!duration) throw new UsageError("--for is required; say how long the silence lasts, such as 2h");
-    if (!reason) throw new UsageError("--reason is required; say why no message is needed");
+    if (!reason)
+      throw new UsageError('--reason is required; say why you silence the notifications, such as --reason "new disk"');
     const connection = await invocation.connect();
     const scope = SilenceScope.fromPartial({
       objectKind,
@@ -97,8 +99,9 @@ async function findProblem(
     );
   if (found) return problemId(found);
   const kinds = [...new Set(problems.map(({ kind }) => kind))];
-  const present = kinds.length > 0 ? `the present kinds are ${nameList(kinds)}` : "the cluster has no problems now";
-  throw new NotFoundError(`--problem: ${argument} is neither the kind nor the key of a problem; ${present}`);
+  const present =
+    kinds.length > 0 ? `the current problems are of the kinds ${nameList(kinds)}` : "the cluster has no problems now";
+  throw new NotFoundError(`--problem: no problem is named "${argument}"; ${present}`);
 }
 
 function untilText({ until }: Silence): string {

@@ -62,7 +62,7 @@ function missingSettings(
     const present = labelLines(volume[kind]);
     const unmet = labelLines(wanted[kind]).filter((line) => !present.includes(line));
     // Only the keys are shown, because options may hold passwords.
-    const keys = unmet.map((line) => line.split("=", 1)[0]).join(", ");
+    const keys = unmet.map((line) => `"${line.split("=", 1)[0]}"`).join(", ");
     return unmet.length === 0
       ? []
       : `volume ${volume.name} already exists on node ${node}; the ${kind} of an existing volume cannot be changed, so these ${kind} were ignored: ${keys}`;

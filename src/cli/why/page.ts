@@ -101,7 +101,9 @@ function problemLines(
       : [...wrapped(`${label}: ${summary}`), ...causeLines(cause)]),
     ...excerptLines(logs, nowMs),
     ...(sinceMs === undefined ? [] : [`  Since: ${span(sinceMs, nowMs)} ago`]),
-    ...(silence ? indented(`until ${utcText(silence.untilMs)}: ${silence.reason}`, "  Silenced ") : []),
+    ...(silence
+      ? indented(`no notifications until ${utcText(silence.untilMs)} (reason: "${silence.reason}")`, "  Silenced: ")
+      : []),
     ...(command === "" || explanation?.command === command ? [] : commandLines(command, NEXT)),
   ];
 }

@@ -322,7 +322,11 @@ function tlsOptions({ roots, certificate, key }: TlsSettings): ConnectionOptions
 }
 
 function connectError(error: NodeJS.ErrnoException, stage: ConnectError["stage"]): ConnectError {
-  return new ConnectError(error.code ?? "EUNKNOWN", error.message.split("\n", 1)[0]!, stage);
+  const isCutOff = stage === "tls" && error.code === "ECONNRESET";
+  const message = isCutOff
+    ? "the other end closed the connection before it answered"
+    : error.message.split("\n", 1)[0]!;
+  return new ConnectError(error.code ?? "EUNKNOWN", message, stage);
 }
 
 function answerOf(stream: ClientHttp2Stream, timeoutMs: number): Promise<UnaryResponse> {

@@ -52,5 +52,5 @@ export async function chooseManager<Host>(choice: Choice<Host>): Promise<Reached
     withoutLeader ??= { host, session };
   }
   // A manager without a leader can still show its last state, or be unlocked.
-  return withoutLeader ?? `${hosts.length > 1 ? "no manager answers; " : ""}${problems.join("; ")}`;
+  return withoutLeader ?? `${hosts.length > 1 ? "no manager answers; " : ""}${[...new Set(problems)].join("; ")}`;
 }

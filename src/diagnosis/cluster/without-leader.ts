@@ -59,9 +59,11 @@ export function leaderlessProblems(snapshot: LeaderlessSnapshot, preferred: read
     hurt.length > 0 &&
       `${hurt.length === 1 ? "service" : "services"} ${nameList(hurt.map(({ name }) => name))} ${hurt.length === 1 ? "is" : "are"} missing replicas`,
   ];
+  // The suggested command has only the address of the node.
+  const address = down.length === 1 && down[0]!.status?.addr ? ` (${down[0]!.status.addr})` : "";
   const silence =
     snapshot.leaderless.handshakeFault === undefined
-      ? `${hostsOf(snapshot, down)} ${down.length === 1 ? "is" : "are"} switched off, or cut off from the network`
+      ? `${hostsOf(snapshot, down)}${address} ${down.length === 1 ? "is" : "are"} switched off, or cut off from the network`
       : "no node can connect to this manager while its TLS handshakes fail";
   const cause = [
     down.length > 0 && silence,

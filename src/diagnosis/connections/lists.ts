@@ -72,7 +72,7 @@ export function refusal(label: AllowLabel, service: Service, what: string, entry
       isMistake: true,
     };
   return {
-    found: `the list ${label} of ${name} (${nameList(entries.map(({ text }) => text))}) does not allow ${what}`,
+    found: `the list ${label} of ${name} (entries: ${nameList(entries.map(({ text }) => text))}) does not allow ${what}`,
     ...allowing(label, service, entry),
   };
 }

@@ -156,7 +156,7 @@ function faultOf(service: Service, calls: readonly RefusedCall[]): RefusedCalls 
   const host = calledHost(most![0]!);
   const end = protocol ? endText(host, port, protocol) : host;
   const hosts = new Set(calls.map(calledHost));
-  const others = hosts.size > 1 ? ` and ${hosts.size - 1} more` : "";
+  const others = hosts.size > 1 ? ` and ${counted(hosts.size - 1, "other host")}` : "";
   const what = counted(countOf(calls), protocol === "tcp" ? "connection" : "packet");
   const lastAge = humanDuration(Math.max(1000, lastAgeOf(calls)));
   return {

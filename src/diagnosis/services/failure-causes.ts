@@ -191,10 +191,11 @@ export function stuckCause(serviceCase: ServiceCase, task: Task): Cause {
   if (error.text) return { ...startCause(serviceCase, task, error), output: error.output };
   const node = snapshot.nodes.get(task.nodeId);
   const state = formatEnum(TaskState, stateOf(task));
-  const said = readable(snapshot, task.status?.message ?? "");
+  // The message of an assigned task is the scheduler's routine text, which explains nothing.
+  const said = stateOf(task) === TaskState.ASSIGNED ? "" : readable(snapshot, task.status?.message ?? "");
   const where = node ? ` on ${hostOf(snapshot, node.id)}` : "";
   return {
-    text: `${shownTaskName(snapshot, task)} stays in the state ${state}${where}${said && said !== state ? `: ${said}` : ""}`,
+    text: `${shownTaskName(snapshot, task)} stays in the state "${state}"${where}${said && said !== state ? `: ${said}` : ""}`,
     command: node ? onHost(node, "tsctl doctor") : tsctl("task inspect", task.id),
   };
 }

@@ -6,6 +6,7 @@
 import type { Cluster, Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { IssuanceStatus_State as Issuance, NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Clock } from "../../async/clock.js";
+import { plainConnectionError } from "../../log/connection-error.js";
 import type { Log } from "../../log/log.js";
 import { LogLockedError } from "../../security/at-rest/unlock-key.js";
 import { acceptCertificate, type CertificateAnswer } from "../../security/node-certificate/accept-certificate.js";
@@ -162,7 +163,7 @@ export class ManagerCertificate {
     const { nodeId, issue, clock } = this.#options;
     if (!issue)
       throw new ManagerStartError(
-        "this manager has no certificate and no CA to request one from; the manager cannot start until it creates a cluster or joins one",
+        "this manager has no certificate; start it with --bootstrap to create a cluster, or with --support-socket to request a certificate from tswarmd",
       );
     const { csrPem, keyPem } = makeCsr();
     let answer: CertificateAnswer;
@@ -170,7 +171,9 @@ export class ManagerCertificate {
       answer = await issue(csrPem);
     } catch (error) {
       const { details, message } = error as Error & { readonly details?: string };
-      throw new ManagerStartError(`cannot get a certificate for this manager: ${details ?? message}`);
+      throw new ManagerStartError(
+        `cannot get a certificate for this manager: ${plainConnectionError(details ?? message)}`,
+      );
     }
     return acceptCertificate({ keyPem, answer, expected: { nodeId, role: NodeRole.MANAGER }, nowMs: clock.now() });
   }

@@ -224,7 +224,8 @@ export class Peer {
     // A broken connection and an unreachable peer are logged once, not at every attempt.
     const shouldLog = !isRepeated && (wasConnected || this.#attempt === 0);
     const what = wasConnected ? `lost the connection to ${this.#name}` : `${this.#name} is unreachable`;
-    if (shouldLog) log(`raft: ${what}: ${end.details}`, "warning");
+    const cause = isMemberRemovedError(end) ? "it reports that this manager was removed from the cluster" : end.details;
+    if (shouldLog) log(`raft: ${what}: ${cause}`, "warning");
     if (wasConnected && clock.now() - this.#openedAt > limits.lastPauseMs) this.#attempt = 0;
     this.#disconnect();
     this.#outbox.clear();

@@ -97,10 +97,15 @@ export function defaultChanges(
   return search(defaulted);
 }
 
+/** The fields that end with a name of the user's choice, which could be read as an ordinary word. */
+const NAMED_FIELD = /^((?:container )?label|secret|config|network) (\S+)$/;
+
 /** Returns a text without values for each variable. @param effect the words between it and its fields */
 export function changeTexts(changes: readonly UnsetChange[], effect: string): readonly string[] {
   return [...groupBy(changes, ({ variable }) => variable)].map(([variable, own]) => {
-    const fields = shortList(own.map(({ service, field }) => `${field} of service ${service}`));
+    const fields = shortList(
+      own.map(({ service, field }) => `${field.replace(NAMED_FIELD, '$1 "$2"')} of service ${service}`),
+    );
     return `the variable ${variable} ${effect} ${fields}`;
   });
 }

@@ -46,7 +46,7 @@ const INCIDENTS: readonly Case[] = [
   [
     "a refused name with changing addresses",
     { ...LISTED, refused: [1, 2, 3].map((at) => refusedCall(1, [at, at], { peer: `fd07::${at}` })) },
-    /calls to \[fd07::1\]:25 and 2 more keep being refused/,
+    /calls to \[fd07::1\]:25 and 2 other hosts keep being refused/,
   ],
   [
     "a refused ping",
@@ -163,7 +163,7 @@ const INCIDENTS: readonly Case[] = [
   [
     "a destination that is not listed",
     { web: calling("203.0.113.9", 443, { refused: 3 }), labels: { "tswarm.allow-to": "10.0.0.0/8" } },
-    /are refused: the list tswarm.allow-to of web \(10.0.0.0\/8\) does not allow 203.0.113.9:443/,
+    /are refused: the list tswarm.allow-to of web \(entries: 10.0.0.0\/8\) does not allow 203.0.113.9:443/,
   ],
   [
     "a listed destination that refuses",
@@ -189,7 +189,7 @@ const INCIDENTS: readonly Case[] = [
   [
     "an outside name with none",
     { web: {}, missed: "api.example.test", env: ["API=api.example.test"], labels: { "tswarm.allow-to": "none" } },
-    /contain that name, but the list tswarm.allow-to of web \(none\)/,
+    /contain that name, but the list tswarm.allow-to of web \(entries: none\)/,
   ],
   [
     "a server whose listeners were not read",

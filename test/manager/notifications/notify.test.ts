@@ -174,7 +174,10 @@ test.serial("bad input gets one line without the URL, and stores nothing", async
   statuses.gone = 404;
   for (const [{ status, stderr }, expected] of [
     [await add("moved"), /302 Found, and redirects are not followed/],
-    [await add("gone"), /the test of gone failed: the server answered 404 Not Found; check the URL/],
+    [
+      await add("gone"),
+      /the test of notification target "gone" failed: the server answered 404 Not Found; check the URL/,
+    ],
     [await add("tls", "", url.replace("http", "https")), /the TLS handshake failed/],
     [await add("escape", "", `http://%zz:${PRIVATE}@${host}/`), /the request to the server failed/],
     [await add("text", "", PRIVATE), /secret text must hold one URL/],
@@ -192,13 +195,10 @@ test.serial("bad input gets one line without the URL, and stores nothing", async
     [await tsctl("silence add --node host1 --for 31d --reason r"), /between a second and 30 days/],
     [await tsctl("silence add --node host1 --for 0 --reason r"), /between a second and 30 days/],
     [await tsctl(`silence add --node host1 --for 1h --reason ${"r".repeat(201)}`), /1 to 200 characters/],
-    [await tsctl("silence add --node host1 --stack a --for 1h --reason r"), /need a silence each/],
+    [await tsctl("silence add --node host1 --stack a --for 1h --reason r"), /--node cannot be combined with --stack/],
     [await tsctl("silence add --node none --for 1h --reason r"), /no such node: none/],
     [await tsctl("silence add --stack none --for 1h --reason r"), /no such stack: none/],
-    [
-      await tsctl("silence add --problem none --for 1h --reason r"),
-      /none is neither the kind nor the key of a problem/,
-    ],
+    [await tsctl("silence add --problem none --for 1h --reason r"), /no problem is named "none"/],
     [await tsctl("silence rm none"), /no such silence: none/],
     [await tsctl("notify rm a"), /no such notification target: a/],
     [await tsctl("notify test"), /there is no notification target/],
@@ -240,7 +240,10 @@ test.serial("a silenced problem is listed, stops no heartbeat, and is sent when 
   const connection = openConnection({ kind: "unix", path: cluster.socket }, { timeoutMs: 60_000 });
   const snapshot = await takeSnapshot(connection, 60_000).finally(() => connection.close());
   const nowMs = cluster.clock.now();
-  t.regex(clusterPage(snapshot, findProblems(snapshot, nowMs), nowMs), /Error.*\n {2}Silenced until \S+Z: waiting\n/s);
+  t.regex(
+    clusterPage(snapshot, findProblems(snapshot, nowMs), nowMs),
+    /Error.*\n {2}Silenced: no notifications until \S+Z \(reason: "waiting"\)\n/s,
+  );
   await add("a", "--errors-only");
   await cluster.pass(100_000);
   t.deepEqual(titles("a"), []);

@@ -21,7 +21,8 @@ const FAULTS: readonly Fault[] = [
     command: /^tsctl events .*service=web$/,
     async helps(command, cluster, t) {
       t.regex(cluster.control(words(command).slice(1)), /update rolled back due to failure/);
-      for (const line of ["why", "why web"]) t.regex(cluster.control(words(line)), /Silenced until .*: known/);
+      for (const line of ["why", "why web"])
+        t.regex(cluster.control(words(line)), /Silenced: no notifications until .*\(reason:\s+"known/);
     },
   },
   {

@@ -1,4 +1,5 @@
 /** Gets the content of the cluster's images for a pull or a backup: from this node's own blobs, or else through tswarm.v1.ImageContent. */
+
 import { setTimeout as pause } from "node:timers/promises";
 import { type ServiceError, status } from "@grpc/grpc-js";
 import { refusalIn } from "../../../api/call-refusal.js";
@@ -9,6 +10,7 @@ import {
   type ImageParts,
   type NeededImage,
 } from "../../../api/generated/tswarm/v1/cluster_images.js";
+import { plainConnectionError } from "../../../log/connection-error.js";
 import { manifestDigest } from "../../../model/images/cluster-images.js";
 import { callUnary } from "../../../rpc/client-call.js";
 import { unavailable } from "../../../rpc/status-error.js";
@@ -140,5 +142,5 @@ async function pauseOrGiveUp(error: unknown, failures: number, signal: AbortSign
   if (code === status.DEADLINE_EXCEEDED || /^(no connection established|connection dropped)/i.test(details)) {
     throw new Error(`the cluster's leader does not answer; to check the managers, run "tsctl node ls"`);
   }
-  throw Object.assign(new Error(details || message), { refusal: refusalIn(metadata?.getMap()) });
+  throw Object.assign(new Error(plainConnectionError(details || message)), { refusal: refusalIn(metadata?.getMap()) });
 }

@@ -68,7 +68,7 @@ export function Problem({ problem, children }: ProblemProps) {
         {children}
         {problem.silence && (
           <p class="muted">
-            Silenced until {new Date(problem.silence.untilMs).toLocaleString()}: {problem.silence.reason}
+            Silenced until {new Date(problem.silence.untilMs).toLocaleString()} (reason: "{problem.silence.reason}")
           </p>
         )}
         {others.length > 0 && (

@@ -40,7 +40,8 @@ export function targetsService(
     store.view(checkNoRehearsal);
     const message = { id: newObjectId(random), timeMs: store.clock.now(), entries: [], omitted: 0 };
     const failure = await delivery.send(target, message);
-    if (failure) throw failedPrecondition(`the test of ${target.name} failed: ${failure.error}; ${advice}`);
+    if (failure)
+      throw failedPrecondition(`the test of notification target "${target.name}" failed: ${failure.error}; ${advice}`);
   };
   return unaryService(NotificationsService, context, {
     listTargets: () =>
@@ -72,7 +73,7 @@ export function targetsService(
       }, cause),
     async testTarget({ name }) {
       const target = store.view((read) => targetNamed(read, name));
-      await test(target, `its URL is in secret ${target.urlSecret}`);
+      await test(target, `its URL is in the secret "${target.urlSecret}"`);
       await store.update((tx) => recordResult(tx, target, undefined, store.clock.now()));
       return target;
     },
