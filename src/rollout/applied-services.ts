@@ -178,7 +178,7 @@ export class AppliedServices {
       else if (!isJob(one.view.service.spec) && wasStopped(one.view, one.progress))
         this.#fail(
           one,
-          `service ${one.planned.name} was stopped because its node is no longer available; its restart condition is none, so the service is not restarted; to start it, deploy again`,
+          `service ${one.planned.name} was stopped because its node is no longer available; its restart condition is none, so the service is not restarted; to start ${one.planned.name}, deploy again`,
         );
       else this.#checkCrashes(one);
     }

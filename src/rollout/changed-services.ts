@@ -53,8 +53,11 @@ export function removedError(name: string): ClientError {
 function checkNotWider(before: Service, present: Service, spec?: ServiceSpec): void {
   const isWider = (other: ServiceSpec): boolean => Object.values(safeRollback(present.spec, other).notes).some(Boolean);
   if (!isWider(before.spec!) || (spec && !isWider(spec))) return;
+  const { kept, lost, obstacle } = safeRollback(present.spec, before.spec!).notes;
+  const named = [kept, lost].filter(Boolean).join(", ");
+  const effect = obstacle?.kind === "would-open" ? ` and open ${obstacle.text} again` : named && ` (${named})`;
   throw new ClientError(
-    `access to service ${serviceName(present)} was restricted after this deployment was planned; the deployment stops, because it would remove that restriction; add the restriction to your Compose files, and deploy again`,
+    `access to service ${serviceName(present)} was restricted after this deployment was planned; the deployment stops, because it would remove that restriction${effect}; add the restriction to your Compose files, and deploy again`,
   );
 }
 

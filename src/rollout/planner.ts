@@ -183,7 +183,7 @@ export class RolloutPlanner {
       const timeoutText = (time: string): string =>
         isUndo
           ? `the restored services have not started within ${time}`
-          : `the stack ${stack} has not converged within ${time}; ${pendingText(states)}`;
+          : `the stack ${stack} has not converged within ${time}; ${pendingText(stack, states)}`;
       return {
         ...shown,
         steps: check ? [check] : steps,
@@ -279,14 +279,14 @@ function withRetry(spec: ServiceSpec, retry: ServiceSpec): ServiceSpec {
 }
 
 /** Describes which services have not converged, and why. */
-function pendingText(states: readonly RolloutServiceState[]): string {
+function pendingText(stack: string, states: readonly RolloutServiceState[]): string {
   return states
     .filter(({ progress }) => !progress?.converged)
     .map(({ name, progress, waitsFor }) => {
-      if (!progress) return `the service ${name} waits for ${waitsFor.join(" and ")}`;
+      if (!progress) return `the service ${stack}_${name} waits for ${waitsFor.join(" and ")}`;
       const reason = progress.slots.find((slot) => slot.reason !== "")?.reason;
       const done = progress.running + (progress.completed ?? 0);
-      return `the service ${name} has ${done} of ${progress.wanted ?? "?"} tasks${reason ? `: ${reason}` : ""}`;
+      return `the service ${stack}_${name} has ${done} of ${progress.wanted ?? "?"} tasks${reason ? `: ${reason}` : ""}`;
     })
     .join("; ");
 }

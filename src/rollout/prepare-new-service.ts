@@ -18,7 +18,7 @@ export async function prepareNewService(
   const end = late ? AbortSignal.any([signal, late]) : signal;
   const failure = (reason: string): ClientError =>
     new ClientError(
-      `service ${service.name} cannot start, so it does not replace service ${oldService}; the old service ${oldService} keeps running; ${reason}`,
+      `service ${service.name} cannot start, so it does not replace service ${oldService}; ${reason}; the old service ${oldService} keeps running`,
     );
   tell(`finding a node and the image for ${service.name}, which replaces ${oldService}`);
   try {

@@ -12,6 +12,7 @@ import {
 import { abortable } from "../async/timeout.js";
 import { blockerAdvice, blockerText, isHandingOver, isOver, isPruning } from "../model/stacks/deployments.js";
 import { PROJECT_FORMAT } from "../model/stacks/project-format.js";
+import { clausesOf, isAdvice } from "../model/text/message-parts.js";
 import { type Connection, hasStatus } from "../operations/connection.js";
 import { ClientError } from "../operations/failure.js";
 import { isTemporary, patientConnection } from "../operations/patient-connection.js";
@@ -133,7 +134,12 @@ async function ask(
 
 function withLostTrackNote(stack: string, error: unknown): unknown {
   if (!(error instanceof ClientError)) return error;
-  return new ClientError(
-    `${error.message}; the deployment may go on without this command; to find out, run "tsctl why ${stack}"`,
+  const clauses = clausesOf(error.message);
+  const firstAdvice = clauses.findIndex((clause, index) => index > 0 && isAdvice(clause));
+  clauses.splice(
+    firstAdvice < 0 ? clauses.length : firstAdvice,
+    0,
+    "the deployment may still be running in the cluster",
   );
+  return new ClientError([...clauses, `to check the deployment, run "tsctl why ${stack}"`].join("; "));
 }

@@ -96,7 +96,7 @@ export function causeClauses(cause: UpdateCause, findTask: FindTask, quote: Quot
     case "step-failed":
       return [`${step} failed: ${errorText(quote(cause.quote))}`];
     case "step-removed":
-      return [`the job of ${step} was removed`];
+      return [`${step} did not finish, because its job was removed`];
     case "steps-not-passed":
       return ["this version has never passed its pre-start steps"];
     default:
@@ -134,6 +134,9 @@ export function rollbackNote(name: string, { kept, ...others }: RollbackNotes): 
 }
 
 export function failedTaskText(task: ShownTask | undefined): string {
+  // A task without an error has only the message of its status as a reason.
+  const [, why] = /^not restarted: (.*)$/s.exec(task?.reason ?? "") ?? [];
+  if (why) return `${taskText(task)} ended without an error message, and is not restarted, because ${why}`;
   return `${taskText(task)} ${task?.reason ? `failed: ${errorText(task.reason)}` : "failed or exited early"}`;
 }
 

@@ -86,7 +86,12 @@ export function asSentence(clause: string): string {
   return /[.:?!…]$/.test(clause) ? withCapital(clause) : `${withCapital(clause)}.`;
 }
 
-function hintOf(clause: string | undefined): Hint | undefined {
+/** Whether a clause tells the reader what to do, so that it belongs after the facts. */
+export function isAdvice(clause: string): boolean {
+  return /^(?:to|add|correct|create|deploy|repeat|otherwise|if that answer) /.test(clause);
+}
+
+export function hintOf(clause: string | undefined): Hint | undefined {
   const [, purpose, command] = ENDS_WITH_COMMAND.exec(clause ?? "") ?? [];
   if (purpose === undefined || command === undefined) return undefined;
   return [withCapital(purpose.replace(/^(to .*), run$/i, "$1")), command];

@@ -45,7 +45,7 @@ for (const driver of ["the leader", "tsctl"]) {
     const { stderr } = await run(deploy(migrating("2", "bad"), "--rollback-on-failure"), 1);
     t.regex(
       stderr,
-      /was rolled back\n.*The service shop_migrate is not rolled back, .* migrations are not undone\.\n {2}The service web runs release 1\.\n {2}The service migrate runs release 2\.\n/s,
+      /was rolled back\n.*The service shop_migrate is not rolled back, .* migrations are not undone\.\n {2}The service shop_web runs release 1\.\n {2}The service shop_migrate runs release 2\.\n/s,
     );
     t.deepEqual(images(), ["migrate:2", "web:1"]);
     await run(deploy(migrating("2", "2")));
@@ -69,7 +69,7 @@ for (const driver of ["the leader", "tsctl"]) {
     t.teardown(() => clearInterval(ticks));
     t.regex(
       (await failed).stderr,
-      /answers 503.*What stopped the automatic rollback: .* shop_web .* may be migrating its data/s,
+      /answers 503.*Nothing was rolled back, because .* shop_web .* may be migrating its data.*shop_web is left at the failed release 2\./s,
     );
     t.deepEqual(shop.images(), ["web:slow"]);
   });

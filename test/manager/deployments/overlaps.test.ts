@@ -118,7 +118,7 @@ test("a deployment fails when a drain stops the migration that it waits for", as
   await run("node update --availability drain host1");
   t.regex(
     oneLine((await client.outcome).stderr),
-    /service shop_migrate was stopped because its node is no longer available; its restart condition is none, so the service is not restarted; to start it, deploy again/,
+    /service shop_migrate was stopped because its node is no longer available; its restart condition is none, so the service is not restarted; .*to start shop_migrate, deploy again/,
   );
 });
 
@@ -159,6 +159,7 @@ for (const waits of ["to update its service", "to remove its service", "for its 
     const { status, stderr } = await client.outcome;
     t.is(status, 1);
     t.regex(stderr, /access to service shop_web was restricted after this deployment was planned/);
+    t.regex(stderr, /remove that restriction \(label tswarm\.http\.basic-auth\)/);
     t.regex((await run("service inspect shop_web")).stdout, /secret:users/);
   });
 }

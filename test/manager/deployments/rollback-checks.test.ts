@@ -83,8 +83,10 @@ test("an undo that has paused is a failure, and nothing says that it was rolled 
   const { stderr } = await run(deploy(web("bad"), "--rollback-on-failure"), 1);
   t.regex(
     stderr,
-    /What stopped the automatic rollback: the rollback of service shop_web is paused\.\n.*tsctl why shop/s,
+    /the automatic rollback failed too\n.*The rollback of service shop_web is paused\.\n.*tsctl why shop/s,
   );
+  t.is(stderr.match(/tsctl why shop/g)?.length, 1);
+  t.notRegex(stderr, /tsctl stack rollback/);
   t.deepEqual(states(), ["SUCCEEDED", "FAILED"]);
   const why = (await run("why --timeout 60s shop")).stdout.replace(/\s+/g, " ");
   t.regex(why, /failed, and could not be rolled back/);

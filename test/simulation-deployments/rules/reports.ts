@@ -52,7 +52,7 @@ export const reportRule: RuleMaker = (journal, broken) => {
 function claimOf(output: string, service: string): Claim | undefined {
   for (const line of output.slice(output.lastIndexOf("\ntsctl: ")).split("\n")) {
     const [, names, text] = RELEASE_LINE.exec(line) ?? [];
-    if (!text || (names !== undefined && !names.split(", ").includes(service))) continue;
+    if (!text || (names !== undefined && !names.split(", ").some((name) => name.endsWith(`_${service}`)))) continue;
     const releases = text.match(/\d+/g)?.map(Number) ?? [];
     return { releases, hasOther: NO_RELEASE.test(text), isDown: line.includes("no running task") };
   }

@@ -88,7 +88,7 @@ test.serial("a predecessor runs until all successors have a node, and the first 
   const { stderr } = await run(deploy({ tool: APP, new: nowhere }), 1);
   t.regex(
     oneLine(stderr),
-    /nothing was changed: .*shop_new cannot start, so it does not replace service shop_old; the old service shop_old keeps running; .*constraints.*\n$/,
+    /nothing was changed: .*shop_new cannot start, so it does not replace service shop_old; .*constraints.*; the old service shop_old keeps running\n$/,
   );
   t.deepEqual(living(), before);
   keepIn("shop_cache", TaskState.STARTING);

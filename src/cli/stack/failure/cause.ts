@@ -69,7 +69,10 @@ export function causeClausesOf({ failure, task, place }: FailureCause, isUndone 
     const headline = isUndone ? `the update of service ${ofUpdate.service} failed` : failureHeadline(ofUpdate);
     // The leader names the newest task that has failed, which may be a later attempt of the one that ended the update.
     const findTask: FindTask = (id) => (id === task?.id || cause.kind === "task-failed" ? shown : undefined);
-    return [headline, ...(isUndone ? causeClauses(cause, findTask) : reportClauses(ofUpdate.report, findTask))];
+    const clauses = isUndone ? causeClauses(cause, findTask) : reportClauses(ofUpdate.report, findTask);
+    // After a sentence about a task, the leader's "it" would be taken for that task.
+    const subject = `service ${ofUpdate.service} is not rolled back automatically`;
+    return [headline, ...clauses.map((one) => one.replace(/^it is not rolled back(?: automatically)?/, subject))];
   }
   const clauses = clausesOf(shownStartFailure(shownFailure(failure.message))).map(errorText);
   return !task || task.reason === "" || failure.message.includes(task.name)

@@ -8,7 +8,7 @@ import { lastWorking } from "../../../model/stacks/releases.js";
 import { NO_CONNECTIONS } from "../../../model/status/update-report.js";
 import { withArticle } from "../../../model/status/update-wording.js";
 import { firstFew } from "../../../model/text/format.js";
-import { clausesOf } from "../../../model/text/message-parts.js";
+import { clausesOf, type Hint, hintOf, isAdvice } from "../../../model/text/message-parts.js";
 import { DetailedError } from "../../failure.js";
 import { failureSentence, logLines, shownFailure } from "../../service/progress/failure-text.js";
 import { causeClausesOf, type FailureCause } from "./cause.js";
@@ -28,30 +28,49 @@ export interface FailedDeployment {
 
 export function failureError(failed: FailedDeployment): DetailedError {
   const { deployment, cause, releases, notes } = failed;
-  const { stack, state, undoFailure, undoNotes } = deployment;
-  const log = logLines(cause.place, cause.log);
-  const outcome = [
-    ...(undoFailure ? [`what stopped the automatic rollback: ${withArticle(shownFailure(undoFailure))}`] : []),
-    ...(state === State.ROLLED_BACK ? undoNotes : []),
-    ...notes,
+  const { stack, state, release, undoNotes } = deployment;
+  const isUndone = state === State.ROLLED_BACK;
+  const causes = causeLines(deployment, cause);
+  const outcome = [undoFailureText(deployment), ...(isUndone ? undoNotes : []), ...notes].flatMap(clausesOf);
+  const factsOf = (clauses: readonly string[]): string[] =>
+    clauses.filter((one) => !isAdvice(one)).map(failureSentence);
+  const advice = [...causes, ...outcome].filter(isAdvice);
+  const left = isUndone ? undefined : { release, service: cause.failure.service };
+  const details = [
+    ...factsOf(causes),
+    ...logLines(cause.place, cause.log),
+    ...factsOf(outcome),
+    ...(releases?.running ? runningLines(releases.running.entries, left) : withoutReleases(deployment)),
+    ...(release === 1 && !isUndone ? ["There is no earlier release to return to."] : []),
+    ...advice.filter((one) => !hintOf(one)).map(failureSentence),
   ];
-  const left = state === State.ROLLED_BACK ? undefined : deployment.release;
-  const running = releases?.running ? runningLines(stack, releases.running.entries, left) : withoutReleases(deployment);
-  const causes = causeLines(deployment, cause).map(failureSentence);
-  const details = [...causes, ...log, ...outcome.flatMap(clausesOf).map(failureSentence), ...running];
-  if (deployment.release === 1 && state !== State.ROLLED_BACK)
-    details.push("There is no earlier release to return to.");
-  return new DetailedError(headline(deployment), details, hintsOf(failed));
+  const hints = [...advice.map(hintOf).filter((hint) => hint !== undefined), ...hintsOf(failed)];
+  const distinct = hints.filter(([, command], index) => hints.findLastIndex((hint) => hint[1] === command) === index);
+  return new DetailedError(headline(deployment), details, distinct);
 }
 
-function headline({ stack, release, restores, state, kept, undoFailure }: Deployment): string {
+function headline(deployment: Deployment): string {
+  const { stack, release, restores, state, kept, undoFailure } = deployment;
   const what = restores
     ? `the rollback of ${stack} to release ${restores}`
     : release
       ? `release ${release} of ${stack}`
       : `the deployment of ${stack}`;
   if (state === State.ROLLED_BACK) return `${what} failed, and was ${kept ? "partly " : ""}rolled back`;
+  if (hasUndoFailedMidway(deployment)) return `${what} failed, and the automatic rollback failed too`;
   return `${what} failed${undoFailure ? ", and was not rolled back" : ""}`;
+}
+
+function hasUndoFailedMidway({ undoFailure, undoChanges }: Deployment): boolean {
+  return Boolean(undoFailure) && undoChanges.length > 0;
+}
+
+/** Says why the automatic rollback has failed or has changed nothing; empty otherwise. */
+function undoFailureText(deployment: Deployment): string {
+  if (!deployment.undoFailure) return "";
+  const reason = withArticle(shownFailure(deployment.undoFailure));
+  if (!hasUndoFailedMidway(deployment)) return `nothing was rolled back, because ${reason}`;
+  return reason.startsWith("the rollback ") ? reason : `the rollback stopped, because ${reason}`;
 }
 
 /** The leader's message describes the update at the time of its failure, which is over after an undo. */
@@ -77,34 +96,34 @@ function causeLines({ state }: Deployment, cause: FailureCause): readonly string
   return causeClausesOf(cause, state === State.ROLLED_BACK);
 }
 
-/** Says which release each service runs. @param failed the release that has failed, and was not rolled back */
+/**
+ * Says which release each service runs.
+ * @param failed the release that was not rolled back, and the service that has made it fail, which may be empty
+ */
 export function runningLines(
-  stack: string,
   entries: readonly RunningReleases_Entry[],
-  failed?: number,
+  failed?: { readonly release: number | undefined; readonly service: string },
 ): readonly string[] {
   if (entries.length === 0) return ["The stack has no services."];
-  const nameOf = ({ service }: RunningReleases_Entry): string => service.replace(`${stack}_`, "");
-  const isPlain = ({ numbers, isDown }: RunningReleases_Entry): boolean => numbers.length === 1 && !isDown;
-  const byRelease = [...groupBy(entries.filter(isPlain), ({ numbers }) => numbers[0]!)].sort(([a], [b]) => a - b);
+  const isNew = (number: number): boolean => number > 0 && number === failed?.release;
   // A job that has failed, or a server that nobody can reach, does not count as down.
-  const stateText = (number: number, isOne: boolean): string => {
-    const verb = failed && number === failed ? `${isOne ? "is" : "are"} left at the failed` : isOne ? "runs" : "run";
-    return `${verb} ${releasesText([number])}`;
-  };
-  if (byRelease.length === 1 && entries.every(isPlain)) return [`All services ${stateText(byRelease[0]![0], false)}.`];
+  const isPlain = ({ service, numbers, isDown }: RunningReleases_Entry): boolean =>
+    numbers.length === 1 && !isDown && !(service === failed?.service && isNew(numbers[0]!));
+  const byRelease = [...groupBy(entries.filter(isPlain), ({ numbers }) => numbers[0]!)].sort(([a], [b]) => a - b);
+  const versionText = (number: number): string => `${isNew(number) ? "the new " : ""}${releasesText([number])}`;
+  if (byRelease.length === 1 && entries.every(isPlain)) return [`All services run ${versionText(byRelease[0]![0])}.`];
   return [
     ...byRelease.map(([number, alike]) => {
-      const names = firstFew(alike.map(nameOf).sort(), MAX_NAMED_SERVICES);
-      return `The service${alike.length > 1 ? "s" : ""} ${names} ${stateText(number, alike.length === 1)}.`;
+      const names = firstFew(alike.map(({ service }) => service).sort(), MAX_NAMED_SERVICES);
+      return `The ${alike.length > 1 ? `services ${names} run` : `service ${names} runs`} ${versionText(number)}.`;
     }),
     ...entries
       .filter((one) => !isPlain(one))
-      .map((one) =>
-        one.isDown
-          ? `The service ${nameOf(one)} has the settings of ${releasesText(one.numbers)}, but no running task.`
-          : `The service ${nameOf(one)} runs a mix of ${releasesText(one.numbers)}.`,
-      ),
+      .map(({ service, numbers, isDown }) => {
+        const releases = releasesText(numbers);
+        if (isDown) return `The service ${service} has the settings of ${releases}, but no running task.`;
+        return `The service ${service} ${numbers.length === 1 ? "is left at the failed" : "runs a mix of"} ${releases}.`;
+      }),
   ];
 }
 
@@ -125,14 +144,20 @@ function hintsOf({ deployment, cause, releases, hasTask }: FailedDeployment): De
   const { stack, state, kept, restores, failure } = deployment;
   const earlier = lastWorking(releases?.releases ?? []);
   const isBack = state === State.ROLLED_BACK && !kept;
-  const hints: (readonly [string, string] | false)[] = [
+  // Tasks can all be at the earlier release while their services store the settings of the failed one.
+  const isAtEarlier = releases?.running?.entries.every(({ numbers }) => numbers.length === 1 && numbers[0] === earlier);
+  const hints: (Hint | false)[] = [
     hasTask && cause.log.length > 0 && ["To see the whole log", `tsctl service logs ${cause.task!.id}`],
     failure!.isOld && ["To try it again", `tsctl service update --force ${failure!.service}`],
     !isBack && ["To see what is wrong", `tsctl why ${stack}`],
     !isBack &&
       !restores &&
       !failure!.isOld &&
-      earlier !== undefined && [`To return to release ${earlier}`, `tsctl stack rollback --to ${earlier} ${stack}`],
+      !(isAtEarlier && hasUndoFailedMidway(deployment)) &&
+      earlier !== undefined && [
+        `To ${isAtEarlier ? "restore the stored settings of" : "return to"} release ${earlier}`,
+        `tsctl stack rollback --to ${earlier} ${stack}`,
+      ],
   ];
   return hints.filter((hint) => hint !== false);
 }
