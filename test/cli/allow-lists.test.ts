@@ -258,7 +258,7 @@ test("a write warns of a new name, of a wildcard that ends connections, and of n
   await run(deploy(web("public:443")));
   // The test's agent answers no inspection.
   t.deepEqual((await stderr(deploy(web("a.example:443")))).match(/.*allow-to.*/g), [
-    "tsctl: warning: the new tswarm.allow-to of shop_web is stored, but may not be enforced on host1 yet",
+    "tsctl: warning: the new tswarm.allow-to of shop_web is stored, but may not be enforced on node host1 yet",
   ]);
   const wildcard = await stderr(deploy(web("*.example:443")));
   t.regex(wildcard, /allow-to is widened: .* such as \*.example at port 443/);

@@ -111,6 +111,6 @@ test("a port with a list is probed only by the nodes that it admits, and by each
     ["h1 to h2", "h1 to h1", "h2 to h2"],
   );
   t.deepEqual(closedPortWarnings(facts), [
-    "web is not published on h3: tswarm.allow-from needs this release of tswarm; upgrade tswarm there",
+    "web is not published on node h3: tswarm.allow-from needs this release of tswarm; upgrade tswarm there",
   ]);
 });

@@ -217,7 +217,7 @@ firewall     failed        blocked by nft ip ban: ip saddr 203.0.113.7 drop
 It is not known whether it works at h2.
 
 It works at h1.
-The port is not published on h4.
+The port is not published on node h4.
 Nothing was sent, so firewalls in front of the nodes are not tested.
 
 What to do:

@@ -69,8 +69,8 @@ test("nodes without the address are named", (t) => {
     "no node has the interface wg0; the ports stay closed on that address until a node has it",
   ]);
   t.deepEqual(closedPortWarnings({ nodes, services: [Service.fromPartial({ spec })], networks: [], tasks: [] }), [
-    "db is not published on h2: no address matches 10.0.0.0/24, wg0",
-    "db is not published on h3: 10.0.0.0/24, wg0 needs this release of tswarm",
+    "db is not published on node h2: no address matches 10.0.0.0/24, wg0",
+    "db is not published on node h3: 10.0.0.0/24, wg0 needs this release of tswarm",
   ]);
 });
 

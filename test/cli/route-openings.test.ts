@@ -128,6 +128,14 @@ for (const [name, [before, change, warning]] of Object.entries(CASES)) {
   });
 }
 
+test("a warning names the removed stack that a password came from", async (t) => {
+  const { tsctl } = await startCluster(t, CASES["the removal of its stack"]![0]);
+  t.regex(
+    (await tsctl("stack rm --detach shop")).stderr,
+    /came from service web of stack shop, which is being removed/,
+  );
+});
+
 test("an opening is in the history, and a published port beside a protected route stays in why", async (t) => {
   const { cluster, tsctl } = await startCluster(t, [create("web", PASSWORD, "--publish 8080:80 ")]);
   t.regex(

@@ -27,7 +27,7 @@ test("routes that match one path differently are claimed and shown apart", async
   t.like(await create("guard", "path=/app/admin path-match=starts-with deny=true"), { status: 0, stderr: "" });
   t.regex(
     (await create("rival", "port=80 path=/app path-match=exact")).stderr,
-    /a\.test\/app\$ is already in use by service slash/,
+    /the route for the exact path \/app of a\.test is already in use by service slash/,
   );
   t.is((await tsctl("service update --detach --http-path-add /tmp/ guard")).status, 0);
   const { stdout } = await tsctl("ingress ls");
@@ -53,6 +53,10 @@ test("routes that match one path differently are claimed and shown apart", async
   };
   for (const [address, summary] of Object.entries(summaries))
     t.regex((await tsctl(`why ${address}`)).stdout.split("\n")[0]!, summary, address);
+  t.regex(
+    (await tsctl("why a.test/tmp")).stdout.replace(/\s+/g, " "),
+    /^Address a\.test\/tmp: .* only for the path \/app, the exact path \/app, paths that begin with \/app\/admin and 1 more/,
+  );
   t.notRegex((await tsctl("why guard")).stdout, /no task takes the requests/);
 });
 

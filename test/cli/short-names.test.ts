@@ -201,14 +201,14 @@ test("a command without a stack means the project, and a removal names the full 
   t.is(outside.status, 2);
   t.regex(outside.stderr, /missing required argument 'stack'/);
 
-  const advice =
-    "  Also check the name: commands that remove or restore data accept only full names.\n  In this project, the full name of";
-  const stderr = `tsctl: no such service: web\n${advice} web is shop_web.\n`;
+  const advice = "  Commands that remove or restore data accept only full names.\n";
+  const stderr = `tsctl: no such service: web\n  In this project, the full name of web is shop_web.\n${advice}`;
   t.like(await tsctl("service rm web"), { status: 1, stderr });
   t.truthy(cluster.service(web.id));
   const restore = await tsctl("backup restore db-data");
   t.is(restore.status, 1);
-  t.true(restore.stderr.includes(`${advice} db-data is shop_db-data.\n`), restore.stderr);
+  t.regex(restore.stderr, /^tsctl: there is no backup target\n/);
+  t.notRegex(restore.stderr, /full name/);
   t.is(
     (await tsctl("service rm nothing")).stderr,
     "tsctl: no such service: nothing\n  To list the services:  tsctl service ls\n",

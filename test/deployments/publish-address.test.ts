@@ -74,7 +74,7 @@ test.serial("a port in host mode opens on an interface that appears later, and i
   const created = cluster.outcome(["service", "create", ...QUICK, ...flags, ...SERVER]);
   t.regex(created.stderr, /no node has the interface vpn0/);
   t.regex(tsctl("service", "ps", "admin"), /vpn0:6000->80\/tcp/);
-  t.regex(cluster.outcome(["net", "check"]).stderr, /admin is not published on host1: no address matches vpn0/);
+  t.regex(cluster.outcome(["net", "check"]).stderr, /admin is not published on node host1: no address matches vpn0/);
 
   const shell = (host: string, ...lines: readonly string[]) => cluster.run(host, ["sh", "-ec", lines.join("\n")]);
   shell("host1", `ip link add vpn0 type veth peer name vpn0 netns ${cluster.host("client").namespace}`);

@@ -30,7 +30,7 @@ test("a downgraded agent keeps restricted ports closed, and opens them again whe
 
     await cluster.install("host2", releasedBuild());
     await cluster.until("the older agent has registered", () =>
-      cluster.outcome(["net", "check"]).stderr.includes("db is not published on host2"),
+      cluster.outcome(["net", "check"]).stderr.includes("db is not published on node host2"),
     );
     await cluster.until("the open port answers", () => fromOutside(OPEN));
     for (const port of RESTRICTED) {

@@ -92,7 +92,7 @@ test("all obstacles are in one message, before any build", async (t) => {
   );
   t.regex(
     oneLine(await up("", 1)),
-    /^tsctl: service a cannot run.*--allow privileged.*\ntsctl: service b cannot run.*--allow devices.*\ntsctl: service shop_c: port 2377.*\ntsctl: nothing was changed, because of the 3 /,
+    /^tsctl: service a cannot run.*--allow privileged.*\ntsctl: service b cannot run.*--allow devices.*\ntsctl: service shop_c: port 2377.*\ntsctl: nothing was changed, because of the obstacles above\n$/,
   );
   t.deepEqual(names(), []);
 });

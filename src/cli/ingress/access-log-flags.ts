@@ -4,7 +4,7 @@ import type { IngressSettings } from "../../api/generated/tswarm/v1/ingress.js";
 import { hasFeature } from "../../model/labels/node-labels.js";
 import type { Connection } from "../../operations/connection.js";
 import { requireIngress } from "../../operations/ingress/status.js";
-import { nameList } from "../../operations/name-list.js";
+import { nodeList } from "../../operations/name-list.js";
 import { listNodes, nodeName } from "../../operations/objects.js";
 import { addSwitch } from "../command-maker.js";
 import { CommandError, UsageError } from "../failure.js";
@@ -44,6 +44,6 @@ export async function checkAccessLog({ terminal }: Invocation, connection: Conne
   );
   if (older.length === 0) return;
   printWarnings(terminal, [
-    `no access log is written on ${nameList(older.map(nodeName))}, where tswarm is too old for the access log; to upgrade the cluster, run "tsctl upgrade"`,
+    `no access log is written on ${nodeList(older.map(nodeName))}, where tswarm is too old for the access log; to upgrade the cluster, run "tsctl upgrade"`,
   ]);
 }

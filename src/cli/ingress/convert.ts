@@ -69,19 +69,15 @@ function failureOf({ services, notes, lacksFiles, lacksSettings }: Conversion, h
   if (notes.every(({ kind }) => kind === "remark"))
     return services.length > 0 ? undefined : "no router of Traefik was found that could become a route";
   const closed = notes.filter(({ kind }) => kind === "closed").map(({ text }) => text);
-  const steps = [
-    lacksFiles && `name ${hasFiles ? "all files" : "the files"} of Traefik with --traefik-file`,
-    closed.some((text) => text.includes("${")) && "set the variables named above",
-  ].filter(Boolean);
-  const retry = steps.length > 0 ? `; to convert more, ${steps.join(", and ")}` : "";
-  const accept = lacksSettings
-    ? "; if Traefik serves the public on the ports 80 and 443, you can add --assume-public, which converts the routes without reading Traefik's own configuration"
-    : "";
-  const state =
-    closed.length > 0
-      ? `; some converted routes are blocked on purpose, because they might let in more clients than Traefik did; the labels of a blocked route name an access policy ${UNCONVERTED}NAME, which does not exist; to deploy such a route, first create that policy, or remove the policy's name from the label`
-      : "";
-  return `not everything was converted${state}${retry}${accept}`;
+  const effect = closed.length > 0 ? ", so the routes that stay closed cannot be deployed yet" : "";
+  // Only the first step is given, because it may make the others needless.
+  const step = [
+    lacksFiles && `to convert more, name ${hasFiles ? "all files" : "the files"} of Traefik with --traefik-file`,
+    closed.some((text) => text.includes("${")) && "to convert more, set the variables named above",
+    lacksSettings && "if Traefik serves the public on the ports 80 and 443, add --assume-public",
+    closed.length > 0 && `create each ingress policy that the labels above name as ${UNCONVERTED}NAME`,
+  ].find(Boolean);
+  return `not everything was converted${effect}${step ? `; ${step}` : ""}`;
 }
 
 async function composeInput(invocation: Invocation, others: readonly string[]): Promise<Input> {

@@ -26,7 +26,7 @@ export async function composeWarnings(
   const { request, defaulted = [] } = stack;
   if (!request) return [];
   const missing = await missingBinds(connection, plan);
-  if (missing.length > 0 && waits) throw new Refusal([...missing, OF_PROJECT]);
+  if (missing.length > 0 && waits) throw new Refusal(missing, OF_PROJECT);
   // A user who names several files has left the override file out on purpose.
   const override = request.files.length === 1 && overrideOf(request.files[0]!);
   const changes = defaultChanges(stack, live, defaulted, (names, value) => loadWith(request, names, value));

@@ -24,10 +24,10 @@ export async function refuseReplacement(
   const filters = { labels: { [STACK_LABEL]: stack }, desiredStates: [TaskState.RUNNING] };
   const lost = lossesOf(services, ...(await Promise.all([listTasks(connection, filters), listNodes(connection)])));
   if (lost.length === 0) return;
-  throw new Refusal([
-    ...lost,
+  throw new Refusal(
+    lost,
     'a new task does not get the anonymous volumes of the old task; if you need the files, first copy them out with "tsctl cp"; to go on and start without the files, add --drop-image-volumes; to keep such files in future, mount a named volume at each of these paths',
-  ]);
+  );
 }
 
 export function replacedBy({ services }: StackPlan): readonly Replaced[] {

@@ -13,17 +13,14 @@ import type { Stack } from "../../rollout/stack.js";
 import { OVERRIDES_FLAG, readCorrections } from "../../stacks/deploy/corrected-overrides.js";
 import { newRights, rightsTexts } from "../../stacks/deploy/new-rights.js";
 import { checkConflicts } from "../../stacks/deploy/preconditions.js";
-import { CommandError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Invocation } from "../invocation.js";
-import { withPlainWords, withPortAdvice } from "../mistake-advice.js";
-import { printMessage } from "../render/message.js";
 import { dataApartFromDevices } from "./data-and-devices.js";
 import { lostNodeObstacles } from "./lost-nodes.js";
 
 /** @returns the plan, without resolved images @throws ClientError */
 export async function refuseObstacles(
-  { terminal, ...invocation }: Invocation,
+  invocation: Invocation,
   connection: Connection,
   stack: Stack,
   live: LiveObjects,
@@ -56,7 +53,5 @@ export async function refuseObstacles(
     );
   }
   if (found.length === 0) return plan;
-  if (found.length === 1) throw new Refusal(found);
-  for (const text of found) printMessage(terminal, withPortAdvice(withPlainWords(text)));
-  throw new CommandError(`nothing was changed, because of the ${found.length} obstacles above`);
+  throw new Refusal(found);
 }

@@ -21,6 +21,11 @@ const HEALTHY_EVENTS = 3;
 const NO_LOGS: ProblemLogs = { logs: undefined };
 const PREPOSITIONS: Partial<Record<Subject["kind"], string>> = { node: "on", service: "in", stack: "in" };
 
+/** A host with a path is an address. */
+function nounOf({ kind, name }: { readonly kind: string; readonly name: string }): string {
+  return kind === "host" && name.includes("/") ? "address" : kind;
+}
+
 export function explanationPage(explanation: Explanation, nowMs: number): string {
   const { subject, verdict, summary, problems, findings, history, unanswered } = explanation;
   const logged = loggedProblem(explanation);
@@ -30,7 +35,7 @@ export function explanationPage(explanation: Explanation, nowMs: number): string
   const known = calmText(unanswered, hasFailed ? "Nothing else" : "Nothing");
   const calm = { ok: ` ${known}.`, changing: ` ${known}; a change is under way.`, warning: "", error: "" }[verdict];
   return page([
-    wrapped(`${capital(subject.kind)} ${subject.name}: ${summary}.${calm}`),
+    wrapped(`${capital(nounOf(subject))} ${subject.name}: ${summary}.${calm}`),
     ...problems.map((problem) => problemLines(problem, problem === logged ? explanation : NO_LOGS, nowMs, title)),
     section(
       problems.length > 0 ? "What the cluster knows" : "",
@@ -92,7 +97,7 @@ function problemLines(
   const problem = besideLogs(found, logs);
   const { severity, subject, summary, sinceMs, command, silence } = problem;
   const isOwn = subject.kind === "cluster" || explanation?.subject.id === subject.id;
-  const where = isOwn ? "" : ` ${PREPOSITIONS[subject.kind] ?? "about"} ${subject.kind} ${subject.name}`;
+  const where = isOwn ? "" : ` ${PREPOSITIONS[subject.kind] ?? "about"} ${nounOf(subject)} ${subject.name}`;
   const label = capital(severity) + where;
   const cause = causeWithOutput(problem);
   return [

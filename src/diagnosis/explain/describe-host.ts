@@ -2,11 +2,11 @@
 
 import { certificateState } from "../../model/ingress/host-certificate.js";
 import { HTTP_HOST_LABEL, HTTP_PATH_LABEL, serviceRouting } from "../../model/ingress/http-routes.js";
-import { matchOf } from "../../model/ingress/route-paths.js";
-import { counted } from "../../model/text/format.js";
+import { pathWords } from "../../model/ingress/route-paths.js";
+import { counted, firstFew } from "../../model/text/format.js";
 import { NotFoundError } from "../../operations/failure.js";
 import { nameList } from "../../operations/name-list.js";
-import { serviceName } from "../../operations/objects.js";
+import { byName, serviceName } from "../../operations/objects.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
 import { routeFindings } from "../ingress/ingress-findings.js";
 import { ingressProblems } from "../ingress/ingress-problems.js";
@@ -139,14 +139,12 @@ function summaryOf(routes: readonly HttpRoute[], isOn: boolean, hasCertificate: 
 /** @param others the routes of the same host */
 function unrouted(snapshot: ClusterSnapshot, { host, path }: Site, others: readonly HttpRoute[]): Problem {
   const off = routesOf(snapshot).state === "off" ? "; the HTTPS proxy is not enabled either" : "";
-  const signs = others.some((route) => matchOf(route.path) !== "segments")
-    ? "; in that list, /a$ means only the path /a, and /a* means every path that begins with /a"
-    : "";
+  const paths = others.map((route) => route.path).sort(byName);
   const about = { key: `ingress/unrouted/${host}`, subject: namedSubject("host", host + path) };
   const why =
     others.length > 0
       ? {
-          cause: `this host name has routes only for ${nameList(others.map((route) => route.path))}${signs}; the label ${HTTP_PATH_LABEL} sets the paths that a service serves${off}`,
+          cause: `${host} has routes only for ${firstFew(paths.map(pathWords), 3)}; the label ${HTTP_PATH_LABEL} sets the paths that a service serves${off}`,
           command: tsctl("service inspect", serviceName(servicesOf(others)[0]!)),
         }
       : {

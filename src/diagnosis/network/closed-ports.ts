@@ -4,7 +4,7 @@ import { PortConfig_Protocol as Protocol } from "../../api/generated/docker/swar
 import type { ClosedPort } from "../../api/generated/tswarm/v1/network_report.js";
 import { groupBy } from "../../async/get-or-add.js";
 import { PROXY_PORTS } from "../../model/ingress/proxy-ports.js";
-import { nameList } from "../../operations/name-list.js";
+import { nameList, nodeList } from "../../operations/name-list.js";
 import { serviceName } from "../../operations/objects.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
 import { reportsOf } from "../health-reports.js";
@@ -32,7 +32,7 @@ export function closedPortProblems(snapshot: ClusterSnapshot): readonly Problem[
     const [first, ...others] = parts as [Problem, ...Problem[]];
     if (others.length === 0) return first;
     const nodes = others.map(({ subject }) => subject);
-    const cause = `${first.cause}; port ${name} is also closed on ${nameList(nodes.map((one) => one.name))}`;
+    const cause = `${first.cause}; port ${name} is also closed on ${nodeList(nodes.map((one) => one.name))}`;
     return { ...first, cause, affected: [...nodes, ...(first.affected ?? [])], parts };
   });
 }

@@ -17,7 +17,7 @@ export function handoverProblem({ snapshot, service }: ServiceCase): Problem | u
     ...problemAbout("handover-unfinished", serviceSubject(service), "handover"),
     severity: "warning",
     summary: "a deployment stopped this service to replace it with another service, and has not finished",
-    cause: [advice, ...wayBackNotes(wayBack)].join("; "),
+    cause: [advice, ...wayBackNotes(stack, wayBack)].join("; "),
     command: tsctl(wayBack?.services.length ? "stack rollback" : "stack history", stack),
     sinceMs: timestampMs(service.meta?.updatedAt),
   };

@@ -35,7 +35,7 @@ export function releaseProblems(snapshot: ClusterSnapshot, nowMs: number): reado
       `its deployment${author ? ` by ${authorText(author)}` : ""} ${ENDS[state] ?? "was started by a tsctl command that has not finished it"}`,
       `the release was applied to ${nameList(ahead)}, but not to ${nameList(behind)}`,
       `deploy a version that works${canGoBack ? `, or return to release ${wayBack.release}` : ""}`,
-      ...wayBackNotes(wayBack),
+      ...wayBackNotes(stack, wayBack),
     ];
     return {
       ...problemAbout("release-unfinished", namedSubject("stack", stack), "release"),

@@ -62,9 +62,10 @@ export function withCommands(snapshot: ClusterSnapshot, problems: readonly Probl
     return { notes: advice.notes ?? [], command: advice.command ?? commandLine(step) };
   };
   const rollBackNotes = (step: NextStep): readonly string[] => {
-    const wayBack = wayBackOf(snapshot, stackFor(step) ?? "");
+    const stack = stackFor(step) ?? "";
+    const wayBack = wayBackOf(snapshot, stack);
     const offer = wayBack?.refusal ? [] : [`to return to the previous version, run "${advise(step).command}"`];
-    return [...wayBackNotes(wayBack), ...offer];
+    return [...wayBackNotes(stack, wayBack), ...offer];
   };
   return problems.map(({ rollBack, ...problem }) => {
     const { notes, command } = advise(problem.command);
@@ -100,7 +101,7 @@ function rollbackAdvice(snapshot: ClusterSnapshot, stack: string, name: string):
   const wayBack = wayBackOf(snapshot, stack);
   const notes = [
     `correct the program or its settings before the next deployment of ${stack}`,
-    ...wayBackNotes(wayBack),
+    ...wayBackNotes(stack, wayBack),
   ];
   if (wayBack?.refusal) return { notes, command: deployCommand(snapshot, stack) };
   return wayBack?.services.includes(name) ? { notes, command: rollbackCommand(stack, wayBack) } : { notes };

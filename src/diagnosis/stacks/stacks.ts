@@ -40,9 +40,10 @@ export function schemaMigrationNotes(wayBack: WayBack | undefined): readonly str
 }
 
 /** Says what speaks against a rollback. */
-export function wayBackNotes(wayBack: WayBack | undefined): readonly string[] {
+export function wayBackNotes(stack: string, wayBack: WayBack | undefined): readonly string[] {
   if (!wayBack?.refusal) return schemaMigrationNotes(wayBack);
-  return [`a rollback to release ${wayBack.release} would be refused: ${wayBack.refusal}`];
+  const command = tsctl(`stack rollback --dry-run --to ${wayBack.release}`, stack);
+  return [`a rollback to release ${wayBack.release} is not possible now, and "${command}" shows why`];
 }
 
 export function rollbackCommand(stack: string, { needsTarget, release }: WayBack): string {

@@ -23,6 +23,21 @@ export function barePath(marked: string): string {
   return matchOf(marked) === "segments" ? marked : marked.slice(0, -1);
 }
 
+/** Says in words what a path matches, for a sentence whose reader may not know the signs. */
+export function pathWords(marked: string): string {
+  const kind = { segments: "the path", exact: "the exact path", "starts-with": "paths that begin with" }[
+    matchOf(marked)
+  ];
+  return `${kind} ${barePath(marked)}`;
+}
+
+/** Names a route as the subject of a sentence. @param name its host and marked path */
+export function routeWords(name: string): string {
+  if (matchOf(name) === "segments") return `route ${name}`;
+  const at = name.indexOf("/");
+  return `the route for ${pathWords(name.slice(at))} of ${name.slice(0, at)}`;
+}
+
 /** @param path that of a request */
 export function matchesPath(marked: string, path: string): boolean {
   const bare = barePath(marked);

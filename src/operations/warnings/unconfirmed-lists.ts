@@ -6,7 +6,7 @@ import { InspectorService } from "../../api/generated/tswarm/v1/link.js";
 import { changedList } from "../../model/network/allow-list-labels.js";
 import type { Connection } from "../connection.js";
 import { ClientError, unlessFailed } from "../failure.js";
-import { nameList } from "../name-list.js";
+import { nodeList } from "../name-list.js";
 import { nodeError } from "../nodes/observation-error.js";
 import { listNodes, serviceName } from "../objects.js";
 
@@ -37,7 +37,7 @@ export async function unconfirmedList(
   const request = { requestId: 0, networkId: "", serviceId: service.id, wantsSummary: true };
   const { nodes } = await connection.call(InspectorService.observe, request);
   const silent = nodes.filter((node) => nodeError(node) !== "" && asked.some(({ id }) => id === node.nodeId));
-  return silent[0] && textOf(service, label, nameList(silent.map(({ hostname }) => hostname)), nodeError(silent[0]));
+  return silent[0] && textOf(service, label, nodeList(silent.map(({ hostname }) => hostname)), nodeError(silent[0]));
 }
 
 /**

@@ -13,8 +13,15 @@ export async function withSubject<Result>(object: string, change: Promise<Result
 
 /** Refuses a deployment before its first change. */
 export class Refusal extends ClientError {
-  constructor(readonly reasons: readonly string[]) {
-    super(`nothing was changed: ${reasons.join("; ")}`);
+  /**
+   * @param reasons each is enough to refuse, and can be read without the others
+   * @param advice what applies to all reasons
+   */
+  constructor(
+    readonly reasons: readonly string[],
+    readonly advice?: string,
+  ) {
+    super(`nothing was changed: ${reasons.concat(advice ?? []).join("; ")}`);
   }
 }
 

@@ -92,7 +92,7 @@ export async function checkRollback(
   const stalling = warnings.filter(({ stalls }) => stalls.some((name) => replaced.includes(name)));
   const reasons = [...stalling.map(({ text }) => text), ...ofNodes];
   if (reasons.length === 0 || allowsPending) return [...warnings.map(({ text }) => text), ...ofNodes];
-  throw new Refusal([...reasons, `to roll back anyway, use tsctl with ${PENDING_FLAG}`]);
+  throw new Refusal(reasons, `to roll back anyway, use tsctl with ${PENDING_FLAG}`);
 }
 
 export async function budgetWarnings(connection: Connection, { steps }: RollbackPlan): Promise<readonly string[]> {

@@ -37,8 +37,9 @@ test("a rollback whose task would wait for its volume is refused, and is not adv
   t.deepEqual(images(), ["db:bad", "web:1"]);
   t.regex((await run(`${ROLLBACK} --dry-run --allow-pending`)).stderr, wait);
   const refused = await why();
-  t.regex(refused, /A rollback to release 1 would be refused: service shop_db: a new task would wait/);
-  t.notRegex(refused, /tsctl (stack|service) rollback/);
+  t.regex(refused, /A rollback to release 1 is not possible now, and "tsctl stack rollback --dry-run --to 1 shop"/);
+  t.regex((await run("stack rollback --dry-run --to 1 shop", 1)).stderr, wait);
+  t.notRegex(refused, /tsctl (stack|service) rollback(?! --dry-run)/);
   await run("node update --availability active host1");
   t.regex(await why(), /tsctl stack rollback shop/);
   await run(ROLLBACK);
@@ -57,8 +58,9 @@ test("a rollback is refused when its volume is missing, or no node meets its con
   t.regex(stderr, /service shop_db: volume shop_data is missing on node host1, so no task can start/);
   t.regex(
     oneLine(stderr),
-    /service shop_api cannot run, because no node meets its constraints \(node.labels.ssd==yes\)/,
+    /\ntsctl: service shop_api cannot run, because no node meets its constraints \(node.labels.ssd==yes\)/,
   );
+  t.regex(oneLine(stderr), /\ntsctl: nothing was changed, because of the obstacles above; .* --allow-pending\n$/);
   t.deepEqual(images(), ["db:2", "web:2"]);
 });
 

@@ -37,7 +37,8 @@ scenario("every client warns of the nodes that have not confirmed a changed allo
   const allowing = (list: string): File => ({
     services: { db: labelled({ ...pulled("v1"), ports: ["5432:5432"] }, { "tswarm.allow-from": list }) },
   });
-  const warning = /the new tswarm.allow-from of shop_db is stored, but may not be enforced on host1, host2, host3 yet/;
+  const warning =
+    /the new tswarm.allow-from of shop_db is stored, but may not be enforced on nodes host1, host2, host3 yet/;
   t.notRegex((await shop.deploy(allowing("10.0.0.0/8"))).output, warning);
   const narrowed = await shop.deploy(allowing("10.0.0.0/16"), "--strict");
   t.is(narrowed.status, 0, narrowed.output);

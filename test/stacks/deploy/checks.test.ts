@@ -52,15 +52,13 @@ configs: { site: { content: a }, page: { content: '{{ secret "key" }}', template
   for (const command of ["diff", "deploy"] as const) {
     const { status, stderr } = await stack(command, file);
     t.is(status, 1);
+    t.regex(stderr, /^tsctl: network shop_back: network driver "bridge" is not available/);
     t.regex(
       oneLine(stderr),
-      /^tsctl: nothing was changed: network shop_back: network driver "bridge" is not available/,
+      /\ntsctl: service shop_sysctl: .*"vm.max_map_count".*\ntsctl: service shop_port: port 2377\/tcp is used/,
     );
-    t.regex(
-      oneLine(stderr),
-      /; service shop_sysctl: .*"vm.max_map_count".*; service shop_port: port 2377\/tcp is used/,
-    );
-    t.regex(oneLine(stderr), /; service shop_template: invalid template: .*key/);
+    t.regex(stderr, /\ntsctl: service shop_template: invalid template: .*key/);
+    t.regex(stderr, /\ntsctl: nothing was changed, because of the obstacles above\n$/);
     t.notRegex(stderr, /shop_good/);
   }
   t.deepEqual(names(cluster), []);

@@ -6,7 +6,7 @@ import { ALLOW_FROM_LABEL, allowListOf } from "../../../model/network/allow-list
 import { portRanges } from "../../../model/ports/port-ranges.js";
 import { restrictionOf } from "../../../model/ports/publish-label.js";
 import { openAddresses } from "../../../model/ports/publish-nodes.js";
-import { nameList } from "../../../operations/name-list.js";
+import { nodeList } from "../../../operations/name-list.js";
 import { nodeName, serviceName } from "../../../operations/objects.js";
 import { servicePorts } from "../../service/list.js";
 import { isRunning } from "../../task/running.js";
@@ -28,7 +28,7 @@ export function closedPortWarnings({ nodes, services, tasks }: ClusterFacts): re
       const where = addresses.join(", ");
       const line = (isAble: boolean, why: string) => {
         const names = closed.filter((node) => hasFeature(node.description, "publish-address") === isAble).map(nodeName);
-        return names.length === 0 ? [] : [`${name} is not published on ${nameList(names.sort())}: ${why}`];
+        return names.length === 0 ? [] : [`${name} is not published on ${nodeList(names.sort())}: ${why}`];
       };
       return [...line(true, `no address matches ${where}`), ...line(false, `${where} needs this release of tswarm`)];
     });
@@ -44,6 +44,6 @@ function listWarnings(nodes: readonly Node[], service: Service): readonly string
   const older = nodes.filter(({ description }) => lacksFeature(description, "allow-lists")).map(nodeName);
   if (older.length === 0) return [];
   return [
-    `${name} is not published on ${nameList(older.sort())}: ${ALLOW_FROM_LABEL} needs this release of tswarm; upgrade tswarm there`,
+    `${name} is not published on ${nodeList(older.sort())}: ${ALLOW_FROM_LABEL} needs this release of tswarm; upgrade tswarm there`,
   ];
 }

@@ -1,6 +1,6 @@
 /** Writes the steps of a check. The module is pure. */
 import { type Finding, wordsOf } from "../../../model/findings/finding.js";
-import { nameList } from "../../../operations/name-list.js";
+import { nameList, nodeList } from "../../../operations/name-list.js";
 import { visible } from "../../render/table.js";
 import { wrap } from "../../render/wrap.js";
 import { sentencesOf } from "../prose.js";
@@ -48,7 +48,7 @@ export function renderClientChecks(
 ): string {
   const way = ({ node }: CallerSteps) => `${client} to port ${port} of ${node}`;
   const at = (some: readonly CallerSteps[]) => `at ${nameList(some.map(({ node }) => node))}`;
-  const notes = unpublished.length > 0 ? [`The port is not published on ${nameList(unpublished)}.`] : [];
+  const notes = unpublished.length > 0 ? [`The port is not published on ${nodeList(unpublished)}.`] : [];
   return render(checks, columns, way, at, [
     ...notes,
     "Nothing was sent, so firewalls in front of the nodes are not tested.",

@@ -22,7 +22,7 @@ import {
   routeLabel,
   serviceRouting,
 } from "../../../model/ingress/http-routes.js";
-import { matchOf } from "../../../model/ingress/route-paths.js";
+import { routeWords } from "../../../model/ingress/route-paths.js";
 import { stackOf } from "../../../model/labels/stack-labels.js";
 import { nodeLocalDriver } from "../../../model/network/node-local-networks.js";
 import { isJob, serviceNetworks } from "../../../model/service-spec.js";
@@ -38,7 +38,7 @@ import { checkRedirects } from "./redirect-checks.js";
 import { namesOf, queueClaims, type RoutedService, routedServices, routeNames, sourceOfHost } from "./route-claims.js";
 import { resolveRoutes } from "./route-rules.js";
 import { resolvedSource } from "./route-secrets.js";
-import { MAX_CLUSTER_HOSTS, MAX_CLUSTER_ROUTES, routeTable } from "./route-table.js";
+import { MAX_CLUSTER_HOSTS, MAX_CLUSTER_ROUTES } from "./route-table.js";
 import { openingWarnings, routeWarnings } from "./route-warnings.js";
 import { ingressSettings } from "./settings.js";
 
@@ -129,10 +129,8 @@ function checkClaims(routing: HttpRouting, before: HttpRouting | undefined, riva
         ([name, other]) => clashes(wanted.get(name), other) && !clashes(known.get(name), other),
       ) ?? [];
     if (route === undefined) continue;
-    const match = matchOf(route);
     throw invalidArgument(
-      `route ${route} is already in use by service ${serviceName(service)}; ` +
-        (match === "segments" ? "" : `the ${route.at(-1)} after the path stands for path-match=${match}; `) +
+      `${routeWords(route)} is already in use by service ${serviceName(service)}; ` +
         `remove the route from that service, or set ${HTTP_WEIGHT_LABEL} on both services to share the route`,
     );
   }
@@ -201,7 +199,7 @@ export function reviewRoutes({ before, read, writes, secrets, isRollback, nowMs,
       attempt(service, () => checkCertificate(read, service.spec, route, nowMs));
   }
   const serviceIds = writes.map(({ serviceId }) => serviceId);
-  return [...openingWarnings(routeTable(before).routes, read), ...routeWarnings(read, serviceIds)];
+  return [...openingWarnings(before, read), ...routeWarnings(read, serviceIds)];
 }
 
 /** Refuses to remove the ingress network while routes or proxies need it. @throws StatusError (FAILED_PRECONDITION) */

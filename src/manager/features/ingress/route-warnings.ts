@@ -1,12 +1,14 @@
 /** Says what a write does to routes that its author may not expect. The module is pure. */
+import { isDeepStrictEqual } from "node:util";
 import type { ProxyRoute } from "../../../api/generated/tswarm/v1/ingress.js";
 import { hasHostlessCheck, serviceRouting, usesAcme } from "../../../model/ingress/http-routes.js";
 import { bypassOf } from "../../../model/ingress/route-bypass.js";
+import { stackOf } from "../../../model/labels/stack-labels.js";
 import { lackingMiddlewares, middlewareLookUp } from "../../../model/traefik/counterparts.js";
 import type { StoreReader } from "../../../store/tables.js";
 import { serviceName } from "../../calls/names.js";
 import { POLICIES } from "./policy-records.js";
-import { openings } from "./route-openings.js";
+import { type Opening, openings } from "./route-openings.js";
 import { routeTable, type UnmetClaim } from "./route-table.js";
 import { ingressSettings } from "./settings.js";
 
@@ -33,9 +35,32 @@ export function routeWarnings(read: StoreReader, serviceIds: readonly string[]):
   return [...(ingressSettings(read).isEnabled ? [] : [off]), ...linesOf(read, unmet)];
 }
 
-/** Names the routes that a write opens. @param before the routes before it */
-export function openingWarnings(before: readonly ProxyRoute[], after: StoreReader): readonly string[] {
-  return linesOf(after, openings(before, routeTable(after).routes));
+/** Names the routes that a write opens. */
+export function openingWarnings(before: StoreReader, after: StoreReader): readonly string[] {
+  const found = openings(routeTable(before).routes, routeTable(after).routes);
+  return linesOf(
+    after,
+    found.map((one) => ({ ...one, text: one.text + removalNote(one, before, after) })),
+  );
+}
+
+/** Names the removed services that a route had its protection from, unless a change of labels may be the cause. */
+function removalNote({ from, serviceId }: Opening, before: StoreReader, after: StoreReader): string {
+  const serving = from.shares.flatMap((share) => (share.rules?.closedBecause ? [] : share.serviceId));
+  const removed = serving.filter((id) => !after.get("service", id));
+  const kept = serving.filter((id) => !removed.includes(id));
+  const labelsIn = (read: StoreReader, id: string) => read.get("service", id)?.spec?.annotations?.labels;
+  if (removed.length === 0 || kept.some((id) => !isDeepStrictEqual(labelsIn(before, id), labelsIn(after, id))))
+    return "";
+  const names = removed.map((id) => {
+    const service = before.get("service", id)!;
+    const stack = stackOf(service);
+    return `service ${serviceName(service)}${stack ? ` of stack ${stack}` : ""}`;
+  });
+  return (
+    `; that protection came from ${names.join(" or ")}, which is being removed; ` +
+    `to protect the route, give service ${serviceName(after.get("service", serviceId)!)} access rules of its own`
+  );
 }
 
 /** Changes a policy. @returns the routes that this opens, and the published ports that lead past the rules that it adds */

@@ -39,8 +39,8 @@ export function refuseOldFiles(read: StoreReader, { keptNames, changesSecrets }:
 function oldFiles({ name }: HeldService): StatusError {
   return failedPrecondition(
     `the files that you are deploying are older than the running version of service ${name}; ` +
-      "the files match the settings that the cluster was recovered with, but the service was updated after those settings were saved; its tasks stay unchanged until you choose a version; to keep the running version, deploy your newest files; " +
-      `to go back to the recovered settings instead, run "${tsctl("recovery release", name)}"`,
+      "the cluster was recovered from saved state, and your files match that old state; deploy your newest files instead; " +
+      `to return to the old settings anyway, run "${tsctl("recovery release", name)}"`,
   );
 }
 
