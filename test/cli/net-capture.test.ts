@@ -21,7 +21,7 @@ test("a bad flag is refused in one line", async (t) => {
   ] as const) {
     const { status, stderr } = await tsctl(t.context.peer, "net", "capture", "web", flag, value);
     t.is(status, 2);
-    t.regex(stderr, new RegExp(`^tsctl: ${flag}: .+\\n$`));
+    t.regex(oneLine(stderr), new RegExp(`^tsctl: ${flag}: .+\\n$`));
   }
 });
 

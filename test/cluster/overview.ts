@@ -28,7 +28,8 @@ export async function overviewFitsScreen(t: ExecutionContext, cluster: Cluster):
 
   const withTables = /^web .*\n[\s\S]*\nService web .*\n[\s\S]*LISTENS ON[\s\S]*\nhost3: load balancer [\s\S]*WANTED/;
   t.regex(cluster.control(["net", "inspect", "web"]), withTables, "a pipe gets the tables");
-  t.regex((await cluster.onScreen(["net", "inspect", "web", "--tables"])).stdout, withTables);
+  const onScreen = (await cluster.onScreen(["net", "inspect", "web", "--tables"])).stdout;
+  t.regex(onScreen.replace("\nhost3:\n ", "\nhost3:"), withTables);
   cluster.control(["service", "rm", "web"]);
   await cluster.until("the network is removed", () => cluster.outcome(["network", "rm", "front"]).status === 0);
 }

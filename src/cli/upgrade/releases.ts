@@ -63,6 +63,10 @@ const ADDED: Readonly<Record<string, readonly Feature[]>> = {
   ],
   "0.6.0": ["file-owners", "kept-hostnames", "route-checks", "same-node", "allow-lists", "allow-list-labels"],
   "0.7.0": [
+    "change-backups",
+    "pinned-files",
+    "system-paths",
+    "raw-file-names",
     "project-defaults",
     "hostless-checks",
     "refused-gateways",
