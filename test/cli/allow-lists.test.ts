@@ -214,7 +214,7 @@ test("a deployment warns when it drops a list, also by renaming the service", as
   t.regex((await run(deploy({ db: db({ [FROM]: "10.0.0.1:5432" }) }))).stderr, /label tswarm.allow-to is removed/);
   const { stderr } = await run(deploy({ pg: db({}) }, "--prune"));
   t.regex(
-    stderr,
+    oneLine(stderr),
     /service shop_pg: port 5432\/tcp opens to all clients when this service takes the port over from service shop_db; .* label tswarm.allow-from/,
   );
 });

@@ -1,9 +1,11 @@
 /** Tests the flags of `tsctl net capture`, and its file. */
+
 import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { mkfifo } from "../../native-bindings/libc.js";
 import { openCaptureFile } from "../../src/cli/net/capture/output.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { temporaryDirectory } from "../temporary-directory.js";
 import { tsctl } from "./run.js";
 import { test } from "./shop.js";

@@ -198,7 +198,7 @@ test("five releases keep their revisions, images and secrets", async (t) => {
   await succeed("secret rm shop_key.4");
   const gone = "the secret shop_key.4 of service shop_web was removed";
   t.is(
-    (await tsctl("stack rollback --to 4 shop")).stderr,
+    oneLine((await tsctl("stack rollback --to 4 shop")).stderr),
     `tsctl: release 4 of shop cannot be restored: ${gone}; to list the other releases, run "tsctl stack history shop"\n`,
   );
   t.is(

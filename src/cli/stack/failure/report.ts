@@ -28,7 +28,7 @@ export interface FailedDeployment {
 
 export function failureError(failed: FailedDeployment): DetailedError {
   const { deployment, cause, releases, notes } = failed;
-  const { stack, state, release, undoNotes } = deployment;
+  const { state, release, undoNotes } = deployment;
   const isUndone = state === State.ROLLED_BACK;
   const causes = causeLines(deployment, cause);
   const outcome = [undoFailureText(deployment), ...(isUndone ? undoNotes : []), ...notes].flatMap(clausesOf);
