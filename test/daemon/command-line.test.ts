@@ -67,7 +67,7 @@ asRoot("a manager that others count on does not leave without force", (t) => {
   const managers = ["one", "two"].map((nodeId) => ({ nodeId, address: `${nodeId}:2377` }));
   const about = { nodeId: "me".padEnd(25, "0"), isExpelled: false, joinAddresses: [], settings: {} } as const;
   writeMembership(state, { ...about, role: "manager", managers });
-  t.regex(refused(t, "leave", "-d", state), /^tswarmd: this node is one of the cluster's 3 managers; .*tsctl leave/);
+  t.regex(refused(t, "leave", "-d", state), /^tswarmd: this node is one of the cluster's 3 managers, .*tsctl leave/);
 });
 
 test("--help fits 80 columns", (t) => {
