@@ -45,7 +45,7 @@ test("no undo runs an old seed, also when the new one fails", async (t) => {
     "--rollback-on-failure",
     1,
   );
-  t.regex(stderr, /shop_seed stays as it is/);
+  t.regex(stderr, /shop_seed is not rolled back, because it counts as a database migration/);
   await up({ seed: seed("bad"), web: app("web:2") }, "--rollback-on-failure", 1);
   t.deepEqual(images(), ["migrate:bad", "web:1"]);
   t.deepEqual([...new Set(migrations().slice(2))], ["migrate:bad"]);

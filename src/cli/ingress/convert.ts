@@ -74,10 +74,15 @@ function failureOf({ services, notes, lacksFiles, lacksSettings }: Conversion, h
   const step = [
     lacksFiles && `to convert more, name ${hasFiles ? "all files" : "the files"} of Traefik with --traefik-file`,
     closed.some((text) => text.includes("${")) && "to convert more, set the variables named above",
-    lacksSettings && "if Traefik serves the public on the ports 80 and 443, add --assume-public",
-    closed.length > 0 && `create each ingress policy that the labels above name as ${UNCONVERTED}NAME`,
+    !lacksSettings &&
+      closed.length > 0 &&
+      `create each ingress policy that the labels above name as ${UNCONVERTED}NAME`,
   ].find(Boolean);
-  return `not everything was converted${effect}${step ? `; ${step}` : ""}`;
+  // Not everybody has those files, so the way without them is always named.
+  const assumption =
+    lacksSettings &&
+    "if you know that Traefik serves the public on the ports 80 and 443, add --assume-public to convert without its settings";
+  return [`not everything was converted${effect}`, step, assumption].filter(Boolean).join("; ");
 }
 
 async function composeInput(invocation: Invocation, others: readonly string[]): Promise<Input> {
