@@ -20,12 +20,15 @@ export const WIRES = new Map<string, Wire>();
 
 /** Reading a module during a story would take real time. */
 const LAZY_MODULES = ["cli/program", "cli/service/find-image"];
+/** Releases before 0.7.0 lack these. */
+const NEWER_LAZY_MODULES = ["cli/mistake-advice", "cli/several-reasons"];
 
 export async function loadTsctl(build: string): Promise<Tsctl> {
   const load = (name: string) => import(join(build, "src", `${name}.js`));
   // Releases before 0.6.0 have no layer "operations".
   const layer = existsSync(join(build, "src/operations")) ? "operations" : "client";
   for (const name of [...LAZY_MODULES, `${layer}/image/declared-volumes`]) await load(name);
+  for (const name of NEWER_LAZY_MODULES) if (existsSync(join(build, "src", `${name}.js`))) await load(name);
   const { runCommandLine } = await load("cli/command-line");
   const { CallFailure } = await load("client/rpc/errors");
   async function* answers(where: string, path: string, requests: readonly Uint8Array[]): AsyncGenerator<Buffer> {
