@@ -126,11 +126,14 @@ test.serial(
     const elsewhere = { deploy: { placement: { constraints: ["node.role==manager"] } } };
     t.regex(
       oneLine(await tsctl(t, `${deploy("postgres", elsewhere)} --prune`, 1)),
-      /shop_db keeps running; .*shop_data/,
+      /; volume shop_data .*; the old service shop_db keeps running/,
     );
     // Nothing listens on this port of the host.
     const absent = { image: "127.0.0.1:1/postgres:15" };
-    t.regex(oneLine(await tsctl(t, `${deploy("postgres", absent)} --prune`, 1)), /shop_db keeps running; node host2: /);
+    t.regex(
+      oneLine(await tsctl(t, `${deploy("postgres", absent)} --prune`, 1)),
+      /; node host2: .*; the old service shop_db keeps running/,
+    );
     await expectIntact(t, 1);
   },
 );
