@@ -233,7 +233,7 @@ test("an interrupted deployment is marked until the same one succeeds, and a fai
   await cluster.call(ControlService.removeService, { serviceId: service("api").id });
   t.is((await failing.outcome).status, 1);
   t.deepEqual(await history("{{.State}}"), ["deployed", "deployed", "failed"]);
-  t.regex((await tsctl("stack rollback --to 3 shop")).stderr, /the deployment of that release did not succeed/);
+  t.regex((await tsctl("stack rollback --to 3 shop")).stderr, /its deployment did not succeed/);
 });
 
 test("what ran before the first release can be restored, and half a rollback is pointed out", async (t) => {

@@ -108,7 +108,7 @@ export function obstacleOf(
   releases: readonly Release[],
   only?: string,
 ): string | undefined {
-  if (!isGood(release)) return "the deployment of that release did not succeed";
+  if (!isGood(release)) return "its deployment did not succeed";
   if (!keptReleases(releases).includes(release)) return `only the last ${KEPT_RELEASES} releases are kept`;
   for (const { name, id, revision } of release.services) {
     if (only !== undefined && name !== only) continue;
