@@ -25,6 +25,7 @@ export async function nodesToAsk(connection: Connection): Promise<readonly Node[
 
 /**
  * Asks the nodes, each of which applies what it has received before it answers.
+ * @param asked the nodes whose silence counts; undefined for all
  * @returns a message if one of them does not answer
  * @throws RpcError
  */
@@ -32,11 +33,13 @@ export async function unconfirmedList(
   connection: Connection,
   service: Service,
   label: string,
-  asked: readonly Node[],
+  asked: readonly Node[] | undefined,
 ): Promise<string | undefined> {
   const request = { requestId: 0, networkId: "", serviceId: service.id, wantsSummary: true };
   const { nodes } = await connection.call(InspectorService.observe, request);
-  const silent = nodes.filter((node) => nodeError(node) !== "" && asked.some(({ id }) => id === node.nodeId));
+  const silent = nodes.filter(
+    (node) => nodeError(node) !== "" && (asked?.some(({ id }) => id === node.nodeId) ?? true),
+  );
   return silent[0] && textOf(service, label, nodeList(silent.map(({ hostname }) => hostname)), nodeError(silent[0]));
 }
 
@@ -52,7 +55,7 @@ export async function watchLists(
     const label = before && changedList(before.spec, spec);
     return label ? { before, label } : [];
   });
-  const asked = (changed.length > 0 && (await unlessFailed(nodesToAsk(connection)))) || [];
+  const asked = changed.length > 0 ? await unlessFailed(nodesToAsk(connection)) : [];
   const warningOf = ({ before, label }: (typeof changed)[number]): Promise<string | undefined> =>
     unconfirmedList(connection, before, label, asked).catch((error: unknown) => {
       if (!(error instanceof ClientError)) throw error;
