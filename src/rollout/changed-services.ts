@@ -57,7 +57,7 @@ function checkNotWider(before: Service, present: Service, spec?: ServiceSpec): v
   const named = [kept, lost].filter(Boolean).join(", ");
   const effect = obstacle?.kind === "would-open" ? ` and open ${obstacle.text} again` : named && ` (${named})`;
   throw new ClientError(
-    `access to service ${serviceName(present)} was restricted after this deployment was planned; the deployment stops, because it would remove that restriction${effect}; add the restriction to your Compose files, and deploy again`,
+    `service ${serviceName(present)} was not ${spec ? "updated" : "stopped or removed"}, because that would remove a restriction of access${effect}; the restriction was added after this deployment was planned; add the restriction to your Compose files, and deploy again`,
   );
 }
 

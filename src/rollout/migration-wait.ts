@@ -6,7 +6,7 @@ import { ClientError } from "../operations/failure.js";
 import type { RolloutPlan } from "./steps.js";
 
 export function migrationText(service: string): string {
-  return `the new version of service ${service} has not answered successfully yet, and may be migrating its data`;
+  return `the new version of service ${service} may be migrating its data, and a rollback would interrupt that; a migration is suspected until the new version has answered successfully`;
 }
 
 export class MigrationWait {

@@ -5,6 +5,9 @@ import { isArchiveSecret } from "../model/stacks/project-files.js";
 import { readWorkload } from "../model/workload.js";
 import { routeSecrets } from "./plan/payload-versions.js";
 
+/** Ends the note on a migration. tsctl tells by these words that the undo was partial. */
+export const MIGRATIONS_STAY = "migrations are not undone";
+
 /** @returns no value, only names. It is empty if no secret and no variable goes back. */
 export function returningValues(name: string, present: ServiceSpec, earlier: ServiceSpec): readonly string[] {
   const [now, then] = [present, earlier].map(({ task }) => readWorkload(task).settings);

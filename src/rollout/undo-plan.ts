@@ -22,7 +22,7 @@ import { isRolledBack } from "./progress/concurrent-changes.js";
 import type { StackView } from "./progress/stack-view.js";
 import type { RolloutPlan, RolloutService } from "./steps.js";
 import { convertingSuccessor, keptImages, sparedBy } from "./undo-limits.js";
-import { isRouteSecret, returningValues } from "./undo-notes.js";
+import { isRouteSecret, MIGRATIONS_STAY, returningValues } from "./undo-notes.js";
 
 export interface Undo {
   readonly plan: RolloutPlan;
@@ -120,7 +120,7 @@ export function planUndo(
     const isHandover = isStopped(before.spec) || isStopped(earlier);
     if (!isHandover && rerunsSchemaMigration(target, before, tasks, runsOnce(failed, name))) {
       notes.push(
-        `service ${name} is not rolled back, because it counts as a database migration, and migrations are not undone`,
+        `service ${name} is not rolled back, because it runs once and exits, and so counts as a database migration; such ${MIGRATIONS_STAY}`,
       );
       return [];
     }

@@ -45,8 +45,12 @@ test("no undo runs an old seed, also when the new one fails", async (t) => {
     "--rollback-on-failure",
     1,
   );
-  t.regex(stderr, /shop_seed is not rolled back, because it counts as a database migration/);
-  await up({ seed: seed("bad"), web: app("web:2") }, "--rollback-on-failure", 1);
+  t.regex(
+    stderr,
+    /shop_seed is not rolled back, because it runs once and exits, and so counts as a database migration/,
+  );
+  const crashed = await up({ seed: seed("bad"), web: app("web:2") }, "--rollback-on-failure", 1);
+  t.regex(crashed.stderr, /partly rolled back\n.*failed without an error message.*shop_seed is left at the failed/s);
   t.deepEqual(images(), ["migrate:bad", "web:1"]);
   t.deepEqual([...new Set(migrations().slice(2))], ["migrate:bad"]);
 });

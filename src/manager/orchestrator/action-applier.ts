@@ -16,6 +16,7 @@ import { hasRunToEnd } from "../../model/stacks/runs-once.js";
 import { type TaskStep, withStep } from "../../model/status/task-report.js";
 import { readUpdate, withUpdate } from "../../model/status/update-report.js";
 import {
+  COMPLETED_TASK,
   LOCKED_TASK,
   mayBeLocked,
   mayRunSchemaMigration,
@@ -169,7 +170,7 @@ function isUnchanged(tx: Transaction, seen: Service): boolean {
 function rollbackObstacle(read: StoreReader, service: Service, previous: ServiceSpec): string | undefined {
   const tasks = read.find("task", "service", service.id);
   const earlier = tasks.filter(({ specVersion }) => specVersion?.index !== service.specVersion?.index);
-  if (hasRunToEnd(previous, earlier)) return "task has completed, and would run again";
+  if (hasRunToEnd(previous, earlier)) return COMPLETED_TASK;
   if (mayRunSchemaMigration(tasks)) return NO_PASSING_TASK;
   if (mayBeLocked(tasks)) return LOCKED_TASK;
   const [missing] = missingObjects(read, previous);

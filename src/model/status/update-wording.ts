@@ -127,9 +127,12 @@ function blockerClauses(blocker: Blocker, findTask: FindTask, quote: Quote): rea
   }
 }
 
+/** Ends the note on a label that a rollback keeps. tsctl places that note by these words. */
+export const KEEPS_RESTRICTION = "of the failed update, because going back would allow more access";
+
 /** Says what the rollback of a service keeps or loses, or why there is none; undefined for a plain rollback. */
 export function rollbackNote(name: string, { kept, ...others }: RollbackNotes): string | undefined {
-  const ofKept = kept && `service ${name} keeps the update's ${kept}, so that the rollback does not open access again`;
+  const ofKept = kept && `service ${name} keeps the stricter ${kept} ${KEEPS_RESTRICTION}`;
   return [ofKept, notesAbout(`service ${name}`, others)].filter(Boolean).join("; ") || undefined;
 }
 
@@ -137,6 +140,7 @@ export function failedTaskText(task: ShownTask | undefined): string {
   // A task without an error has only the message of its status as a reason.
   const [, why] = /^not restarted: (.*)$/s.exec(task?.reason ?? "") ?? [];
   if (why) return `${taskText(task)} ended without an error message, and is not restarted, because ${why}`;
+  if (/^(?:failed|started)$/i.test(task?.reason ?? "")) return `${taskText(task)} failed without an error message`;
   return `${taskText(task)} ${task?.reason ? `failed: ${errorText(task.reason)}` : "failed or exited early"}`;
 }
 

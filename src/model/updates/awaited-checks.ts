@@ -71,6 +71,7 @@ function newestVersion(tasks: readonly Task[]): number {
   return tasks.reduce((most, task) => Math.max(most, specVersionOf(task)), 0);
 }
 
-/** Both complete "the previous version's …". */
+/** These complete "the previous version's …". */
+export const COMPLETED_TASK = "task has completed, and would run again";
 export const NO_PASSING_TASK = "tasks no longer answer, and the new version may be migrating its data";
 export const LOCKED_TASK = "tasks would open a site that the new version has locked with 403";

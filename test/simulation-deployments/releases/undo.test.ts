@@ -85,7 +85,7 @@ scenario("the new image of a database stays, and the broken service goes back", 
   t.like(up, { status: 1, answer: 200, runs: { web: "v1", db: "db2" } });
   t.false(up.started.includes("db db1"));
   t.regex(up.output, /The service shop_web runs release 1\./);
-  t.regex(up.output, /The service shop_db runs release 2\./);
+  t.regex(up.output, /The service shop_db runs the new release 2\./);
 });
 
 scenario("a new image that has never started goes back, although its service writes to a volume", async (t, shop) => {

@@ -12,6 +12,7 @@ import {
 } from "../../../model/status/update-report.js";
 import { causeClauses, type FindTask, withArticle } from "../../../model/status/update-wording.js";
 import { asSentence, clausesOf } from "../../../model/text/message-parts.js";
+import { COMPLETED_TASK } from "../../../model/updates/awaited-checks.js";
 
 /** The number of log lines shown for a failed task: enough for its last error, without burying the message. */
 export const SHOWN_LOG_LINES = 10;
@@ -47,7 +48,11 @@ export function shownStartFailure(message: string): string {
 export function reportClauses(report: UpdateReport | undefined, findTask: FindTask): readonly string[] {
   if (!report) return [];
   if (report.kind === "other") return clausesOf(report.quote);
-  return [...(report.cause ? causeClauses(report.cause, findTask) : []), ...clausesOf(notesText(report))];
+  const notes = notesText(report).replace(
+    `the previous version's ${COMPLETED_TASK}`,
+    "a rollback would run the previous version's completed task a second time",
+  );
+  return [...(report.cause ? causeClauses(report.cause, findTask) : []), ...clausesOf(notes)];
 }
 
 /** Returns the service of the job that has the log of a failed step; undefined for any other cause. */

@@ -6,9 +6,10 @@ import { FORBIDDEN } from "../../../model/ingress/check-results.js";
 import { routeLabel } from "../../../model/ingress/http-routes.js";
 import { lastWorking } from "../../../model/stacks/releases.js";
 import { NO_CONNECTIONS } from "../../../model/status/update-report.js";
-import { withArticle } from "../../../model/status/update-wording.js";
+import { KEEPS_RESTRICTION, withArticle } from "../../../model/status/update-wording.js";
 import { firstFew } from "../../../model/text/format.js";
 import { clausesOf, type Hint, hintOf, isAdvice } from "../../../model/text/message-parts.js";
+import { MIGRATIONS_STAY } from "../../../rollout/undo-notes.js";
 import { DetailedError } from "../../failure.js";
 import { failureSentence, logLines, shownFailure } from "../../service/progress/failure-text.js";
 import { causeClausesOf, type FailureCause } from "./cause.js";
@@ -27,7 +28,7 @@ export interface FailedDeployment {
 }
 
 export function failureError(failed: FailedDeployment): DetailedError {
-  const { deployment, cause, releases, notes } = failed;
+  const { deployment, cause, notes } = failed;
   const { state, release, undoNotes } = deployment;
   const isUndone = state === State.ROLLED_BACK;
   const causes = causeLines(deployment, cause);
@@ -35,12 +36,13 @@ export function failureError(failed: FailedDeployment): DetailedError {
   const factsOf = (clauses: readonly string[]): string[] =>
     clauses.filter((one) => !isAdvice(one)).map(failureSentence);
   const advice = [...causes, ...outcome].filter(isAdvice);
-  const left = isUndone ? undefined : { release, service: cause.failure.service };
+  const restrictions = outcome.filter((one) => one.includes(KEEPS_RESTRICTION));
   const details = [
     ...factsOf(causes),
     ...logLines(cause.place, cause.log),
-    ...factsOf(outcome),
-    ...(releases?.running ? runningLines(releases.running.entries, left) : withoutReleases(deployment)),
+    ...factsOf(outcome.filter((one) => !restrictions.includes(one))),
+    ...factsOf(restrictions),
+    ...stateLines(failed, restrictions.length > 0),
     ...(release === 1 && !isUndone ? ["There is no earlier release to return to."] : []),
     ...advice.filter((one) => !hintOf(one)).map(failureSentence),
   ];
@@ -50,15 +52,20 @@ export function failureError(failed: FailedDeployment): DetailedError {
 }
 
 function headline(deployment: Deployment): string {
-  const { stack, release, restores, state, kept, undoFailure } = deployment;
+  const { stack, release, restores, state, undoFailure } = deployment;
   const what = restores
     ? `the rollback of ${stack} to release ${restores}`
     : release
       ? `release ${release} of ${stack}`
       : `the deployment of ${stack}`;
-  if (state === State.ROLLED_BACK) return `${what} failed, and was ${kept ? "partly " : ""}rolled back`;
+  if (state === State.ROLLED_BACK)
+    return `${what} failed, and was ${isFullyUndone(deployment) ? "" : "partly "}rolled back`;
   if (hasUndoFailedMidway(deployment)) return `${what} failed, and the automatic rollback failed too`;
   return `${what} failed${undoFailure ? ", and was not rolled back" : ""}`;
+}
+
+function isFullyUndone({ state, kept, undoNotes }: Deployment): boolean {
+  return state === State.ROLLED_BACK && !kept && !undoNotes.some((note) => note.includes(MIGRATIONS_STAY));
 }
 
 function hasUndoFailedMidway({ undoFailure, undoChanges }: Deployment): boolean {
@@ -89,20 +96,39 @@ function causeLines({ state }: Deployment, cause: FailureCause): readonly string
         : []),
       ...(route.wasBroken ? ["this route did not work before the release either, so the cause may be older"] : []),
       ...(isLostPage
-        ? [`if that answer is intended, set the label ${routeLabel(name, "check")} to another path, or to none`]
+        ? [
+            `if that answer to the route check is intended, set the label ${routeLabel(name, "check")} to another path, or to none`,
+          ]
         : []),
     ];
   }
   return causeClausesOf(cause, state === State.ROLLED_BACK);
 }
 
+/** Says what runs now. @param keepsRestrictions whether the line before these names a label that was not undone */
+function stateLines(failed: FailedDeployment, keepsRestrictions: boolean): readonly string[] {
+  const { deployment, cause, releases } = failed;
+  if (!releases?.running) return withoutReleases(deployment);
+  const left = isFullyUndone(deployment) ? undefined : { release: deployment.release, service: cause.failure.service };
+  return runningLines(releases.running.entries, left, (version) => {
+    if (!wayBack(failed)?.isRunning)
+      return [`${keepsRestrictions ? "Apart from that, all" : "All"} services run ${version}.`];
+    return [
+      `All services still run the tasks of ${version}.`,
+      "However, the service definitions that the cluster stores may already be those of the failed release.",
+    ];
+  });
+}
+
 /**
  * Says which release each service runs.
  * @param failed the release that was not rolled back, and the service that has made it fail, which may be empty
+ * @param allRun words the case that all services run one version
  */
 export function runningLines(
   entries: readonly RunningReleases_Entry[],
   failed?: { readonly release: number | undefined; readonly service: string },
+  allRun = (version: string): readonly string[] => [`All services run ${version}.`],
 ): readonly string[] {
   if (entries.length === 0) return ["The stack has no services."];
   const isNew = (number: number): boolean => number > 0 && number === failed?.release;
@@ -111,7 +137,7 @@ export function runningLines(
     numbers.length === 1 && !isDown && !(service === failed?.service && isNew(numbers[0]!));
   const byRelease = [...groupBy(entries.filter(isPlain), ({ numbers }) => numbers[0]!)].sort(([a], [b]) => a - b);
   const versionText = (number: number): string => `${isNew(number) ? "the new " : ""}${releasesText([number])}`;
-  if (byRelease.length === 1 && entries.every(isPlain)) return [`All services run ${versionText(byRelease[0]![0])}.`];
+  if (byRelease.length === 1 && entries.every(isPlain)) return allRun(versionText(byRelease[0]![0]));
   return [
     ...byRelease.map(([number, alike]) => {
       const names = firstFew(alike.map(({ service }) => service).sort(), MAX_NAMED_SERVICES);
@@ -140,24 +166,30 @@ function withoutReleases({ state, stack }: Deployment): readonly string[] {
   return state === State.ROLLED_BACK ? [] : [`The changes made so far are kept: see "tsctl stack ps ${stack}".`];
 }
 
-function hintsOf({ deployment, cause, releases, hasTask }: FailedDeployment): DetailedError["hints"] {
-  const { stack, state, kept, restores, failure } = deployment;
-  const earlier = lastWorking(releases?.releases ?? []);
-  const isBack = state === State.ROLLED_BACK && !kept;
+/** Returns the release to which the user may roll back, and whether all tasks are those of that release already. */
+function wayBack({ deployment, releases }: FailedDeployment): { release: number; isRunning: boolean } | undefined {
+  const { state, kept, restores, failure } = deployment;
+  const release = lastWorking(releases?.releases ?? []);
+  // A migration that stays is no reason, since no rollback undoes it.
+  if (release === undefined || (state === State.ROLLED_BACK && !kept) || restores || failure!.isOld) return undefined;
   // Tasks can all be at the earlier release while their services store the settings of the failed one.
-  const isAtEarlier = releases?.running?.entries.every(({ numbers }) => numbers.length === 1 && numbers[0] === earlier);
+  const isRunning =
+    releases?.running?.entries.every(({ numbers }) => numbers.length === 1 && numbers[0] === release) === true;
+  return isRunning && hasUndoFailedMidway(deployment) ? undefined : { release, isRunning };
+}
+
+function hintsOf(failed: FailedDeployment): DetailedError["hints"] {
+  const { deployment, cause, hasTask } = failed;
+  const { stack, failure } = deployment;
+  const back = wayBack(failed);
   const hints: (Hint | false)[] = [
     hasTask && cause.log.length > 0 && ["To see the whole log", `tsctl service logs ${cause.task!.id}`],
     failure!.isOld && ["To try it again", `tsctl service update --force ${failure!.service}`],
-    !isBack && ["To see what is wrong", `tsctl why ${stack}`],
-    !isBack &&
-      !restores &&
-      !failure!.isOld &&
-      !(isAtEarlier && hasUndoFailedMidway(deployment)) &&
-      earlier !== undefined && [
-        `To ${isAtEarlier ? "restore the stored settings of" : "return to"} release ${earlier}`,
-        `tsctl stack rollback --to ${earlier} ${stack}`,
-      ],
+    !isFullyUndone(deployment) && ["To see what is wrong", `tsctl why ${stack}`],
+    back !== undefined && [
+      `To ${back.isRunning ? "reset the service definitions" : "return"} to release ${back.release}`,
+      `tsctl stack rollback --to ${back.release} ${stack}`,
+    ],
   ];
   return hints.filter((hint) => hint !== false);
 }
