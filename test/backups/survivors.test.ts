@@ -110,7 +110,10 @@ test("what the workers have that is newer than the backup runs on until a person
     );
     t.regex(cluster.outcome(["recovery", "release", "db"]).stderr, /first run "tsctl volume pin rows --node host3"/);
     t.regex(cluster.outcome(["node", "retire", "host3"]).stderr, /host3 has the newest copy of volume rows/);
-    t.regex(cluster.outcome(["why", "fresh"]).stderr, /fresh is held since/);
+    t.regex(
+      cluster.outcome(["why", "fresh"]).stderr,
+      /fresh cannot be diagnosed by name, because it has been on hold since/,
+    );
 
     for (const host of ["host2", "host3"])
       t.deepEqual([routes.statuses(FRIEND, host), routes.statuses(STRANGER, host)], ["200 200", "401 403"], host);

@@ -28,9 +28,9 @@ test("files that match the recovered state do not end the hold of a service that
     RECOVERIES.put(tx, Recovery.fromPartial({ services }));
   });
 
-  t.regex(await tsctl("up --dry-run"), /would be refused, because your Compose files are older/);
+  t.regex(await tsctl("up --dry-run"), /your Compose files are older .* will refuse to deploy them/);
   t.regex(await tsctl("up --no-wait", 1), /older than the running version of shop_web.*recovery release shop_web/s);
-  t.regex(await tsctl("ps"), /shop is on hold since/);
+  t.regex(await tsctl("ps"), /shop has been on hold since/);
   t.regex(await tsctl("down", 1), /nothing was removed/);
   write("b");
   t.regex(await tsctl("up --no-wait"), /ends the hold on service shop_web/);

@@ -1,6 +1,7 @@
 /** A deployment settles the services of its files that are held after a recovery. */
 import type { HeldDeployment, HeldService } from "../../api/generated/tswarm/v1/recovery.js";
-import { outdatesState } from "../../model/held-services.js";
+import { oldFilesCause, outdatesState } from "../../model/held-services.js";
+import { asSentence, clausesOf } from "../../model/text/message-parts.js";
 import { tsctl } from "../../model/text/shell-quote.js";
 import type { Connection } from "../../operations/connection.js";
 import type { ClientError } from "../../operations/failure.js";
@@ -13,7 +14,7 @@ import type { StackDisplay } from "./display.js";
 /** The settings of a deployment of held services. */
 export const ENDING_HOLDS = { endsHolds: true, rollsBack: false, isDefaultUndo: false } as const;
 export const NO_UNDO =
-  "if this deployment fails, it is not rolled back, because the cluster was recovered from saved state, whose last release may be older than the running services";
+  "if this deployment fails, it is not rolled back, because the cluster was recovered from an old copy of its state; the last release in that copy may be older than the running services";
 
 /**
  * Checks that a plan may end the holds of its services. The hold of one that is written ends with that write.
@@ -51,8 +52,8 @@ export async function holdWarnings(connection: Connection, plan: StackPlan): Pro
   const names = nameList(services.map(({ name }) => name));
   return [
     oldFilesRefusal(services, plan)
-      ? `a deployment would be refused, because your Compose files are older than the running version of ${names}; the cluster was recovered from saved state, and your files match that old state; the running tasks were deployed later, and have newer settings; deploy your newest Compose files instead`
-      : `a deployment replaces the running tasks of ${names}, whose settings may be newer than this plan shows; the cluster was recovered from saved state, and this plan compares your files with that saved state, not with the running tasks`,
+      ? `your Compose files are older than the running version of ${names}, so tsctl will refuse to deploy them; ${oldFilesCause(names)}; deploy your newest Compose files instead`
+      : `a deployment replaces the running tasks of ${names}, whose settings may be newer than this plan shows; the cluster was recovered from an old copy of its state, such as a backup; this plan compares your files with that copy, not with the running tasks`,
   ];
 }
 
@@ -78,7 +79,7 @@ function oldFilesRefusal(held: readonly HeldService[], plan: StackPlan): ClientE
   return new DetailedError(
     `nothing was changed: your Compose files are older than the running version of ${nameList(names)}`,
     [
-      `The cluster was recovered from saved state, and your files match that old state. The running tasks of ${plan.stack} were deployed later, and have newer settings.`,
+      ...clausesOf(oldFilesCause(nameList(names))).map(asSentence),
       "Deploy your newest Compose files instead. The old settings may undo later changes, such as a new password.",
     ],
     [["To return to the old settings anyway", tsctl("recovery release", ...names)]],

@@ -133,7 +133,7 @@ const ps: Action = async (invocation) => {
   const remarks = [
     ...(isHeld
       ? [
-          `${stack} is on hold since the cluster was recovered, so this list may differ from the tasks that really run; to see how to end the hold, run "tsctl why"`,
+          `${stack} has been on hold since the cluster was recovered, so this list may differ from the tasks that really run; to see how to end the hold, run "tsctl why"`,
         ]
       : []),
     ...(isHeld || services.some(({ live }) => live) ? [] : [notDeployedText(stack)]),

@@ -72,7 +72,7 @@ export async function resolveTarget(
     }
     if (error instanceof NotFoundError && namesHeld(snapshot, argument)) {
       throw new CommandError(
-        `${argument} is held since the cluster was recovered, and cannot be diagnosed by name; the managers do not change the tasks of a held service; to see the reason and the next step, run "tsctl why"`,
+        `${argument} cannot be diagnosed by name, because it has been on hold since the cluster was recovered; tswarm does not change the tasks of a service on hold; to see the reason and the next step, run "tsctl why"`,
       );
     }
     if (!(error instanceof NotFoundError) || argument !== SELF || (kind ?? "node") !== "node") throw error;

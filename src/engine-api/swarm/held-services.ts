@@ -25,7 +25,7 @@ export async function holdOptions(
   isRollback: boolean,
 ): Promise<ImageOptions> {
   const [held] = await heldServices(connection, ({ name }) => name === serviceName(service));
-  if (held && isRollback) throw refusal(held, "it was not rolled back");
+  if (held && isRollback) throw refusal(held, "the rollback was refused");
   return held ? { whenHeld: WhenHeld.REFUSE } : {};
 }
 

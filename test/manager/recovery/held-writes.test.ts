@@ -83,9 +83,9 @@ withDocker("docker is refused what would have no effect, and ends a hold with ne
     deploy(OLD),
     "stack rm shop",
   ])
-    await docker.fails(command, /service shop_web is held since .*"tsctl recovery release shop"/);
+    await docker.fails(command, /service shop_web has been on hold since .*"tsctl recovery release shop"/);
   t.is(service().spec, spec);
-  await docker.fails("stack rm blog", /service blog_web is held since .*"tsctl recovery release blog"/);
+  await docker.fails("stack rm blog", /service blog_web has been on hold since .*"tsctl recovery release blog"/);
   await docker.docker("config ls --filter label=com.docker.stack.namespace=shop");
 
   await docker.docker(`service update --detach --no-resolve-image --image ${NEW.image} shop_web`);
@@ -98,7 +98,7 @@ withDocker("docker is refused what would have no effect, and ends a hold with ne
 test.serial("a deployment that has ended before its write leaves the hold to no later update", async (t) => {
   const { manager, tsctl, held } = await start(t);
   await endHolds(manager, [], HeldDeployment.fromPartial({ writtenNames: ["shop_web"] }));
-  t.regex(await tsctl("service scale --detach shop_web=2"), /is held since .* has no effect yet/s);
+  t.regex(await tsctl("service scale --detach shop_web=2"), /has no effect yet, because .* on hold since/);
   t.is(held(), "shop_web blog_web");
 });
 
@@ -108,8 +108,8 @@ test.serial("the leader refuses old files, and tsctl what would end no hold", as
   const kept = HeldDeployment.fromPartial({ keptNames: ["shop_web"] });
   await t.throwsAsync(endHolds(manager, ["shop_web"], kept), { message });
   t.regex(await deploy({ ...OLD, deploy: { replicas: 2 } }, 1), message);
-  t.regex(await deploy(NEW, 1, "--detach --images-only"), /is held since .* has changed nothing/s);
-  t.regex(await tsctl("stack rollback shop", 1), /is held since/);
+  t.regex(await deploy(NEW, 1, "--detach --images-only"), /has changed nothing, because .* on hold since/);
+  t.regex(await tsctl("stack rollback shop", 1), /has been on hold since/);
   t.is(held(), "shop_web blog_web");
 });
 

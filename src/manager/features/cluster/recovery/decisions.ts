@@ -2,7 +2,7 @@
 import type { Service } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { HeldDeployment, HeldService } from "../../../../api/generated/tswarm/v1/recovery.js";
 import { WhenHeld } from "../../../../api/generated/tswarm/v1/service_images.js";
-import { outdatesState } from "../../../../model/held-services.js";
+import { oldFilesCause, outdatesState } from "../../../../model/held-services.js";
 import { tsctl } from "../../../../model/text/shell-quote.js";
 import { failedPrecondition, type StatusError } from "../../../../rpc/status-error.js";
 import type { StoreReader } from "../../../../store/tables.js";
@@ -39,7 +39,7 @@ export function refuseOldFiles(read: StoreReader, { keptNames, changesSecrets }:
 function oldFiles({ name }: HeldService): StatusError {
   return failedPrecondition(
     `the files that you are deploying are older than the running version of service ${name}; ` +
-      "the cluster was recovered from saved state, and your files match that old state; deploy your newest files instead; " +
+      `${oldFilesCause(name)}; deploy your newest files instead; ` +
       `to return to the old settings anyway, run "${tsctl("recovery release", name)}"`,
   );
 }

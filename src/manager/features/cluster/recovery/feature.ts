@@ -60,7 +60,7 @@ function admit(service: Service, { stored, whenHeld = WhenHeld.STORE }: ServiceW
   if (whenHeld === WhenHeld.STORE) return service;
   refuseNewerCopies(tx, [name]);
   const held = recoveryOf(tx)?.services.find((one) => one.name === name);
-  if (held) throw failedPrecondition(holdText(held, "it was not updated"));
+  if (held) throw failedPrecondition(holdText(held, "the update was refused"));
   return service;
 }
 

@@ -66,7 +66,7 @@ export function refuseNewerCopies(read: StoreReader, names: readonly string[]): 
     if (!pin) continue;
     const node = nodeNameOf(read, pin.recoveryDoubt!.nodeId);
     throw failedPrecondition(
-      `service ${name} is still held since the cluster was recovered; the recovered cluster points to an older copy of volume ${pin.name}, and node ${node} has a newer copy; ` +
+      `service ${name} stays on hold, because the recovered cluster points to an older copy of volume ${pin.name}; node ${node} has a newer copy; ` +
         `to use the newer copy, first run "tsctl volume pin ${pin.name} --node ${node}"`,
     );
   }
