@@ -95,6 +95,6 @@ test("the services that a deployment updates need their free addresses together"
   t.notRegex(await deploy(3, "start-first"), /addresses/);
   t.regex(
     await deploy(3, "start-first", "b"),
-    /8 of 13 addresses \(61%\): a start-first update of shop_api, shop_web needs 6 free addresses, and only 5 are left/,
+    /too few free addresses for an update.*start-first update of shop_api, shop_web needs 6 free addresses, and only 5 are left.*8 of 13 addresses \(61%\)/s,
   );
 });

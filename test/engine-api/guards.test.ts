@@ -65,15 +65,23 @@ async function start(t: ExecutionContext, nodes = 0) {
 const stack = (keys: object = {}) => ({ vpn: { image }, app: { image, ...keys } });
 const SIDECAR = { network_mode: "service:vpn" };
 
-for (const [keys, what] of [
-  [SIDECAR, "its confinement to the network of shop_vpn"],
-  [{ network_mode: "none" }, "its isolation from all networks"],
-  [{ security_opt: ["no-new-privileges"] }, "no-new-privileges"],
+for (const [keys, what, effect] of [
+  [
+    SIDECAR,
+    "its confinement to the network of shop_vpn",
+    "stops sending the service's traffic through shop_vpn (network_mode in Compose)",
+  ],
+  [
+    { network_mode: "none" },
+    "its isolation from all networks",
+    "gives network access to a service that had none (network_mode in Compose)",
+  ],
+  [{ security_opt: ["no-new-privileges"] }, "no-new-privileges", "removes no-new-privileges"],
 ] as const) {
   withDocker(`docker takes ${what} only when that is meant, and tsctl brings it back`, async (t) => {
     const { docker, deploy, tsctl, service, openings } = await start(t);
     const [key] = Object.keys(keys);
-    const warning = `service shop_app: the change removes ${what}, so the service is less protected`;
+    const warning = `service shop_app: the change ${effect}, so the service is less protected`;
     const count = (text: string) => text.split(warning).length - 1;
     await tsctl(await deploy(stack(keys)));
     const { spec } = service("app");
@@ -108,7 +116,7 @@ test.serial(
       { message },
     );
 
-    t.regex(await tsctl("service rollback shop_app"), /the change removes its confinement/);
+    t.regex(await tsctl("service rollback shop_app"), /the change stops sending the service's traffic through/);
     await tsctl(await deploy(stack(SIDECAR)));
     const undo = { serviceId: id, serviceVersion: service("app").meta?.version, spec, restoredSpecVersion };
     await cluster.call(ServiceImagesService.update, ServiceWrite.fromPartial(undo));

@@ -26,9 +26,9 @@ export async function reportEncryption(
       'the cluster was created without network encryption, because tswarmd is too old for --network-encryption; to start over, run "tsctl leave --force", upgrade tswarmd, and create the cluster again',
     );
   }
-  const gap = encryptionGap(setting, isNew, nodes);
+  const gap = encryptionGap(setting, isNew, nodes, isNew ? "the ingress network" : "new networks");
   printWarnings(invocation.terminal, [
-    ...(gap ? [`${isNew ? "the ingress" : "a new"} network: ${gap}`] : []),
+    ...(gap ? [gap] : []),
     ...(clear.length > 0
       ? [`existing networks stay unencrypted until you remove them and create them again: ${nameList(clear)}`]
       : []),

@@ -32,9 +32,17 @@ export function driftLines({ drift, stack }: StackPlan): readonly string[] {
   });
 }
 
-/** Returns a line for each service in which keys for rights take effect. */
+/** Returns lines for the services in which keys for rights take effect. */
 export function rightsLines(rights: readonly NewRight[]): readonly string[] {
-  return rightsTexts(rights).map((text) => `the deployment changes what containers may do: ${text}`);
+  const gains = rightsTexts(rights.filter(({ isPrivilege }) => isPrivilege));
+  const restrictions = rights.filter(({ isPrivilege }) => !isPrivilege);
+  return [
+    ...gains.map((text) => `the deployment changes what containers may do: ${text}`),
+    ...restrictions.map(
+      ({ service, key, value }) =>
+        `the deployment restricts the containers of service ${service} with ${key}: ${value}`,
+    ),
+  ];
 }
 
 /** Returns a line for each paused job, which the deployment leaves paused or resumes. */

@@ -1,5 +1,4 @@
 /** Refuses an `up` that lacks a Compose file of the last one, as when `-f compose.prod.yaml` is forgotten. */
-import { attempt } from "../../async/attempt.js";
 import type { Connection } from "../../operations/connection.js";
 import { ClientError } from "../../operations/failure.js";
 import { type LiveObjects, nameOf } from "../../rollout/plan/live-stack.js";
@@ -43,10 +42,15 @@ export async function refuseForgottenFiles(
   const isExtended = named.length > 0 && former.files[0] !== lacking[0];
   const files = isExtended ? [...former.files, ...former.added] : former.files;
   const whole = { ...project, files, projectDirectory: former.projectDirectory };
-  const effectsWith = (profiles: readonly string[]): readonly FileEffect[] | undefined => {
+  const effectsWith = (profiles: readonly string[]): readonly FileEffect[] | ClientError => {
     const load = (request: ComposeProject): Stack =>
       loadStack({ ...request, profiles, readsBuilds: !flags.has("--no-build") });
-    return attempt(() => fileEffects(load(whole), load(project)), ClientError);
+    try {
+      return fileEffects(load(whole), load(project));
+    } catch (error) {
+      if (error instanceof ClientError) return error;
+      throw error;
+    }
   };
 
   const differs = lacking.length > 0 || former.isReordered;
@@ -54,8 +58,9 @@ export async function refuseForgottenFiles(
     const effects = effectsWith(project.profiles);
     const scope = { isWhole, prunes: flags.isSet("--prune") || flags.isSet("--remove-orphans") };
     const plan = planDeployment(stack, live, new Map());
-    const planned = effects && plannedEffects(effects, plan, scope, live.services.map(nameOf));
-    if (planned?.length !== 0) throw refusal(lacking, planned, commandWithFiles(typed, verb, named, files));
+    const planned =
+      effects instanceof ClientError ? effects : plannedEffects(effects, plan, scope, live.services.map(nameOf));
+    if (mayMatter(planned)) throw refusal(lacking, planned, commandWithFiles(typed, verb, named, files));
   }
   if (absent.length > 0 && !isAccepted)
     printWarnings(terminal, [
@@ -63,7 +68,7 @@ export async function refuseForgottenFiles(
     ]);
 
   // A file is remembered for as long as it matters to a service that this command leaves alone.
-  const keeps = differs && (!isWhole || (!isAccepted && effectsWith(["*"])?.length !== 0));
+  const keeps = differs && (!isWhole || (!isAccepted && mayMatter(effectsWith(["*"]))));
   const write = async (): Promise<void> => {
     if (verb === "up" || !recorded) await rememberFileNames(connection, stack.name, recordOf(keeps ? whole : project));
   };
@@ -71,36 +76,51 @@ export async function refuseForgottenFiles(
   return { remember: async () => (forgets ? undefined : write()), settle: write };
 }
 
+function mayMatter(effects: readonly FileEffect[] | ClientError): boolean {
+  return effects instanceof ClientError || effects.length > 0;
+}
+
 /**
  * @param lacking empty if only the order of the files differs
- * @param effects undefined if the project cannot be read with the files
+ * @param effects an error if the project cannot be read with the files
  */
-function refusal(lacking: readonly string[], effects: readonly FileEffect[] | undefined, command: string): ClientError {
+function refusal(
+  lacking: readonly string[],
+  effects: readonly FileEffect[] | ClientError,
+  command: string,
+): ClientError {
   const [names, them] = [shortList(lacking), lacking.length === 1 ? "that file" : "these files"];
-  const lines = effects?.slice(0, MAX_SERVICES).map(effectText) ?? [];
-  const more = (effects?.length ?? 0) - lines.length;
-  const [fact, intent, label] =
+  const [fact, former, present, label] =
     lacking.length > 0
-      ? [`${names}, but this command leaves ${them} out`, `go on without ${them}`, "To use all files"]
+      ? [`${names}, but this command leaves ${them} out`, `with ${them}`, `without ${them}`, "To use all files"]
       : [
           "the Compose files in a different order than this command does",
-          "change the order",
+          "in the former order",
+          "in the new order",
           "To use the former order",
         ];
+  const isBroken = effects instanceof ClientError;
   return new DetailedError(
     `nothing was changed: the last "tsctl up" read ${fact}`,
     [
-      ...(effects
-        ? lines
-        : [
-            `tsctl cannot show which settings would change, because the project has an error when it is read ${lacking.length > 0 ? `together with ${them}` : "in the former order"}.`,
-            "The command below shows that error, which you have to fix first.",
-          ]),
-      ...(more > 0 ? [`Other services that would change: ${more}.`] : []),
-      `If you mean to ${intent}, add --accept-defaults.`,
+      ...(isBroken
+        ? [
+            `tsctl cannot show which settings would change, because reading the project ${former} fails:`,
+            ...effects.message.split("\n").map((line) => `  ${line}`),
+          ]
+        : effectLines(effects)),
+      `If you mean to continue ${present}, add --accept-defaults, which turns this check off.`,
     ],
-    [[label, command]],
+    [[isBroken ? `${label}, fix that error and run` : label, command]],
   );
+}
+
+function effectLines(effects: readonly FileEffect[]): readonly string[] {
+  const more = effects.length - MAX_SERVICES;
+  return [
+    ...effects.slice(0, MAX_SERVICES).map(effectText),
+    ...(more > 0 ? [`Other services that would change: ${more}.`] : []),
+  ];
 }
 
 function effectText({ service, kind, fields }: FileEffect): string {

@@ -2,6 +2,7 @@ import type { BackupOverview } from "../../api/generated/tswarm/v1/backups.js";
 import { knownBackups } from "../../operations/backups/calls.js";
 import type { Connection } from "../../operations/connection.js";
 import { ClientError } from "../../operations/failure.js";
+import { CommandError } from "../failure.js";
 
 /** Reads the state of backups for `volume ls` and `inspect`. It warns of a failure, lest backups seem absent. */
 export async function askForBackups(
@@ -10,7 +11,8 @@ export async function askForBackups(
   try {
     return { overview: await knownBackups(connection), warnings: [] };
   } catch (error) {
-    if (!(error instanceof ClientError)) throw error;
+    // tsctl's own errors, as that no cluster is chosen, are not about backups, and end the command anyway.
+    if (!(error instanceof ClientError) || error instanceof CommandError) throw error;
     return {
       overview: undefined,
       warnings: [`the state of backups is unknown, because the request to the manager failed: ${error.message}`],

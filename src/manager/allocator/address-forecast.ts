@@ -41,9 +41,11 @@ export function addressWarnings(read: StoreReader, request: CheckAddressesReques
     // The check of the changes names the tasks that get no address at all.
     if (use.used > use.limit) return [];
     const need = largestNeed(demand);
-    const lack = need && need.addresses > freeAddresses(use) ? `: ${lackText(need, use)}` : "";
-    if (!isNearlyFull(use) && lack === "") return [];
-    return `network ${network.spec?.annotations?.name} will use ${addressUseText(use)}${lack}; ${adviceFor(network)}`;
+    const name = network.spec?.annotations?.name;
+    const outlook = `will use ${addressUseText(use)}; ${adviceFor(network)}`;
+    if (need && need.addresses > freeAddresses(use))
+      return `network ${name} has too few free addresses for an update; ${lackText(need, use)}; after this deployment, the network ${outlook}`;
+    return isNearlyFull(use) ? `network ${name} ${outlook}` : [];
   });
 }
 

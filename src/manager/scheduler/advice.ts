@@ -22,14 +22,15 @@ interface CachedAdvice {
   readonly advice: Map<string, FoundAdvice>;
 }
 
-const CONFIG_REMEDY = 'to create it, run "tsctl network create --config-only" on each node that may run the task';
+const configRemedy = (name: string): string =>
+  `create that configuration on each node that may run the task, with "tsctl network create --config-only OPTIONS ${name}"`;
 
 /** The advice when only some nodes lack a plugin, by the plugin's type. The first that applies is given. */
 const LACKED_BY_SOME: Readonly<Record<string, (plugin: NeededPlugin) => string>> = {
   // In the middle of an upgrade the nodes that have a feature may be of no use, as for the task of a global service.
   Feature: ({ name, advice }) => advice ?? `the tswarm on some nodes is too old for ${name}; upgrade these nodes`,
   // The nodes that have a configuration may be of no use, because of a constraint or for the task of a global service.
-  [CONFIG_PLUGIN]: ({ name }) => `some nodes lack the network configuration named ${name}; ${CONFIG_REMEDY}`,
+  [CONFIG_PLUGIN]: ({ name }) => `some nodes lack the network configuration named ${name}; ${configRemedy(name)}`,
   // Nodes that allow no devices report none, so it is not known whether any node has the device.
   Device: ({ name }) =>
     `the service's nodes lack the device ${name}; connect the device to a node, or correct the path`,
@@ -98,7 +99,7 @@ export function adviceForPlugin(plugin: NeededPlugin, nodes: readonly Node[]): F
       "the driver needs this release of tswarm, and an engine without userns-remap"
     );
   if (plugin.type === CONFIG_PLUGIN)
-    return `no node has the network configuration named ${plugin.name}; ${CONFIG_REMEDY}`;
+    return `no node has the network configuration named ${plugin.name}; ${configRemedy(plugin.name)}`;
   if (plugin.type === "Feature") return `no node's tswarm version supports ${plugin.name}; upgrade a node`;
   if (plugin.type === "Socket") {
     return "no node provides tswarm's Docker socket to containers; upgrade a node, or start its tswarmd without --no-docker-api";

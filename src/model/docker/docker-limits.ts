@@ -86,7 +86,7 @@ export const IPV6_EGRESS = harmful(
 );
 export const MEANING_OF_UP = harmful(
   "node",
-  'the Compose behaviour of "tsctl up"',
+  'a project deployed with "tsctl up"',
   "Docker's nodes kill an unhealthy task",
 );
 export const SIDECAR = harmful("node", "the network of another service", "Docker gives the task a network of its own");

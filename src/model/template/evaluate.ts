@@ -221,7 +221,9 @@ export class Evaluation {
       if (typeof value !== "string" || value.length <= MAX_TEXT_LENGTH) return value;
     } catch (error) {
       if (error instanceof TemplateError) throw error;
-      this.#fail(`${name}: ${(error as Error).message}`, operand, false);
+      const { message } = error as Error;
+      // These two name the kind and the file themselves.
+      this.#fail(name === "secret" || name === "config" ? message : `${name}: ${message}`, operand, false);
     }
     return this.#fail(`${name}: the output is too long`, operand, true);
   }

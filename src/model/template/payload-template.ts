@@ -70,8 +70,8 @@ function functionsOf({ secrets, configs, env }: WorkloadSettings, specs: Payload
         );
       }
       const payload = specs[kind](id);
-      if (!payload) throw new Error(`${name} is not on this node`);
-      return textOf(payload.data, String(name));
+      if (!payload) throw new Error(`${kind} ${name} is not on this node`);
+      return textOf(payload.data, `${kind} ${name}`);
     });
   const variables = new Map(
     env.filter((text) => text.includes("=")).map((text) => [text.split("=", 1)[0], text.slice(text.indexOf("=") + 1)]),

@@ -33,6 +33,8 @@ export type NetworkLookUp = (target: string) => NetworkSpec | undefined;
 export interface Loss {
   /** What the service loses, as a noun phrase. */
   readonly what: string;
+  /** What the change does, beginning with a verb, where "removes" and the noun would be too abstract. */
+  readonly effect?: string;
   /** What that opens. An automatic rollback pauses instead; without it, the rollback goes on and says so. */
   readonly opens?: string;
   /** The Compose key that gives the protection, and the writers that leave it out although the file has it. */
@@ -80,6 +82,12 @@ export function lossText(losses: readonly Loss[]): string {
   return losses.map(({ what }) => what).join(" and ");
 }
 
+/** Warns of a change that has these losses. */
+export function lossWarning(losses: readonly Loss[]): string {
+  const effects = losses.map(({ what, effect }) => effect ?? `removes ${what}`);
+  return `the change ${effects.join(" and ")}, so the service is less protected`;
+}
+
 function* ofNetworks(before: ServiceSpec, after: ServiceSpec, networkOf: NetworkLookUp): Iterable<Loss> {
   const [had = [], has = []] = [before, after].map((spec) =>
     serviceNetworks(spec).map(({ target }) => networkOf(target)),
@@ -93,12 +101,15 @@ function* ofNetworks(before: ServiceSpec, after: ServiceSpec, networkOf: Network
   if (owner !== undefined && ownerName(after.task) === undefined) {
     // tsctl 0.3.0 ignores this mode, and its writes cannot be told from those of 0.4.0.
     const ignored = { key: "network_mode", by: [Writer.ENGINE_API, Writer.UNNAMED] } as const;
-    yield { what: `its confinement to the network of ${owner}`, opens: "a network of its own", ignored };
+    const effect = `stops sending the service's traffic through ${owner} (network_mode in Compose)`;
+    yield { what: `its confinement to the network of ${owner}`, effect, opens: "a network of its own", ignored };
   } else if (isAlone(had)) {
     const ignored = { key: "network_mode", by: [Writer.ENGINE_API] } as const;
-    yield { what: "its isolation from all networks", opens: "its networks", ignored };
+    const effect = "gives network access to a service that had none (network_mode in Compose)";
+    yield { what: "its isolation from all networks", effect, opens: "its networks", ignored };
   } else if (isInternal(had) && !isInternal(has)) {
-    yield { what: "its confinement to internal networks" };
+    const effect = "no longer keeps the service on internal networks only";
+    yield { what: "its confinement to internal networks", effect };
   }
 }
 

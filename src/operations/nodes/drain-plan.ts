@@ -2,6 +2,7 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { type DrainPlan, DrainsService } from "../../api/generated/tswarm/v1/drains.js";
+import { readRefusal, writeAdvice, writeObjection } from "../../model/status/refusal.js";
 import { stopGraceMs } from "../../model/task-limits.js";
 import { isWanted, stateOf } from "../../model/task-states.js";
 import type { Connection } from "../connection.js";
@@ -24,9 +25,18 @@ export function askDrainPlan(
 export function drainWarnings(plan: DrainPlan | undefined): readonly string[] {
   const { unplaced = [], ending = [] } = plan ?? {};
   return [
-    ...unplaced.map(({ serviceName, reason }) => `a task of ${serviceName} will wait for a node: ${reason}`),
+    ...unplaced.map(({ serviceName, reason }) => `a task of ${serviceName} will wait for a node${waitCause(reason)}`),
     ...ending.map(({ serviceName, reason }) => `a task of ${serviceName} will stop and not be replaced: ${reason}`),
   ];
+}
+
+/** Rewords the scheduler's sentence. Its advice names what is missing, which is mostly no plugin to a reader. */
+function waitCause(reason: string): string {
+  const { kind, objections = [], advice } = readRefusal(reason);
+  if (kind !== "no-node") return `: ${reason}`;
+  const shown = objections.filter((one) => !advice || one.kind !== "plugins").map(writeObjection);
+  const counts = shown.length > 0 ? ` (${shown.join(", ")})` : "";
+  return `, because no node can run the task${counts}${advice ? `; ${writeAdvice(advice)}` : ""}`;
 }
 
 /**

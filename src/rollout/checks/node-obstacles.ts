@@ -61,7 +61,11 @@ export function lackOfNodes({ task }: ServiceSpec, nodes: readonly Node[]): stri
   const devices = container ? neededDevices(container) : [];
   const lacked = allowing.map(({ description }) => devices.find((path) => !hasDevice(description, path)));
   if (lacked.includes(undefined)) return undefined;
-  return `has the device ${lacked[0]} and allows it; correct the path, or connect the device and wait 20 s until the node reports it`;
+  const lack = `has the device ${lacked[0]}; correct the path, or connect the device and wait 20 s until the node reports it`;
+  if (allowing.length === nodes.length) return lack;
+  // Nodes that allow no devices report none.
+  const flag = `--allow ${wanted.join(",")}`;
+  return `that was started with ${flag} ${lack}; if another node has the device, start its tswarmd with ${flag}`;
 }
 
 /** Names the new bind mounts whose sources all possible nodes say they lack. A node that does not answer may have any. */

@@ -1,13 +1,17 @@
 /** The errors by which a deployment is refused. */
+
 import { RpcError } from "../../operations/connection.js";
 import { ClientError } from "../../operations/failure.js";
+import { Status } from "../../operations/rpc-status.js";
 
 /** Waits for a change, and says in a refusal which object it is about: the manager's message does not. */
 export async function withSubject<Result>(object: string, change: Promise<Result>): Promise<Result> {
   try {
     return await change;
   } catch (error) {
-    throw error instanceof RpcError ? new RpcError(`${object}: ${error.message}`, error.code, error.refusal) : error;
+    // A denial is about the certificate, whichever object was the first to be written.
+    if (!(error instanceof RpcError) || error.code === Status.PERMISSION_DENIED) throw error;
+    throw new RpcError(`${object}: ${error.message}`, error.code, error.refusal);
   }
 }
 

@@ -74,12 +74,13 @@ test("templates that would fail in a task are refused, where they are made or wh
     const spec = configSpec(name, { data: Buffer.from(text), templating: { name: "golang" } });
     return cluster.call(ControlService.createConfig, { spec });
   };
-  const typo = "invalid template: config c, line 2: unknown field .Task.Id: the fields of .Task are .ID, .Name, .Slot";
+  const typo =
+    "invalid template in config c, line 2: unknown field .Task.Id: the fields of .Task are .ID, .Name, .Slot";
   await refusedAs(t, make("c", "\n{{.Task.Id}}"), status.INVALID_ARGUMENT, typo);
   const { config } = await make("site", '{{secret "password"}} {{.Service.Labels.tier}}');
   const configs = [{ configId: config!.id, configName: "site", target: file("site") }];
   const create = (process: PartialProcess) => cluster.createService(withProcess(processService("web", 0), process));
-  const missing = 'invalid template: site, line 1: secret: the service has no secret with the target "password"';
+  const missing = 'invalid template site, line 1: the service has no secret with the target "password"';
   await refusedAs(t, create({ configs }), status.INVALID_ARGUMENT, missing);
   const secrets = [await makeSecret(cluster, "password")];
   await refusedAs(t, create({ configs, secrets }), status.INVALID_ARGUMENT, /\.Service\.Labels has no key tier/);

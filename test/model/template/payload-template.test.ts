@@ -70,11 +70,11 @@ for (const [config, reason, isAlways] of [
   [site("x", "jinja"), /^site: unknown template driver jinja: use golang$/, true],
   [
     site('{{secret "db-password-2"}}'),
-    /^site, line 1: secret: the service has no secret with the target "db-password-2" \(its targets: password, key\)$/,
+    /^site, line 1: the service has no secret with the target "db-password-2" \(its targets: password, key\)$/,
     false,
   ],
   [site('{{config "x"}}'), /the service has no config with the target "x" \(its targets: \/site\.conf\)$/, false],
-  [site('{{secret "key"}}'), /secret: key is not valid UTF-8/, false],
+  [site('{{secret "key"}}'), /secret key is not valid UTF-8/, false],
   [site("{{.Service.Labels.none}}"), /\.Service\.Labels has no key none/, false],
 ] as const) {
   test(`${JSON.stringify(config.data.toString())} is refused: ${reason.source}`, (t) => {

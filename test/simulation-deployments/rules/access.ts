@@ -8,7 +8,7 @@ const WARNINGS: Readonly<Record<string, RegExp>> = {
   path: /\/admin becomes less protected/,
   password: /password/,
   port: /opens? on all addresses/,
-  tunnel: /the change removes its confinement/,
+  tunnel: /the change stops sending the service's traffic through/,
 };
 
 export const accessRule: RuleMaker = ({ doors, acts }, broken) => {

@@ -57,7 +57,10 @@ configs: { site: { content: a }, page: { content: '{{ secret "key" }}', template
       oneLine(stderr),
       /\ntsctl: service shop_sysctl: .*"vm.max_map_count".*\ntsctl: service shop_port: port 2377\/tcp is used/,
     );
-    t.regex(stderr, /\ntsctl: service shop_template: invalid template: .*key/);
+    t.regex(
+      stderr,
+      /\ntsctl: service shop_template: invalid template shop_page, line 1: the service has no secret .*key/,
+    );
     t.regex(stderr, /\ntsctl: nothing was changed, because of the obstacles above\n$/);
     t.notRegex(stderr, /shop_good/);
   }
@@ -87,7 +90,7 @@ test("an existing stack gains a privilege only with the flag", async (t) => {
   const quiet = await stack("deploy", file(restricted));
   t.regex(
     quiet.stderr,
-    /warning: the deployment changes what containers may do: service shop_web gains security_opt: no-new-privileges\n/,
+    /warning: the deployment restricts the containers of service shop_web with security_opt: no-new-privileges\n/,
   );
   t.true(web().privileges?.noNewPrivileges);
 

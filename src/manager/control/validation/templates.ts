@@ -6,14 +6,14 @@ import { checkTemplates } from "../../../model/template/task-template.js";
 import type { StoreReader } from "../../../store/tables.js";
 import { orInvalid } from "../../calls/refusals.js";
 
-const INVALID = "invalid template: ";
+const INVALID = "invalid template";
 
 /**
  * Validates the templates in a service specification.
  * @throws StatusError (INVALID_ARGUMENT)
  */
 export function checkServiceTemplates(spec: ServiceSpec): void {
-  orInvalid(TemplateError, () => checkTemplates(spec), INVALID);
+  orInvalid(TemplateError, () => checkTemplates(spec), `${INVALID}: `);
 }
 
 /**
@@ -21,12 +21,12 @@ export function checkServiceTemplates(spec: ServiceSpec): void {
  * @throws StatusError (INVALID_ARGUMENT)
  */
 export function checkPayloadTemplate(what: "secret" | "config", spec: SecretSpec | ConfigSpec): void {
-  orInvalid(TemplateError, () => checkPayload(spec), `${INVALID}${what} `);
+  orInvalid(TemplateError, () => checkPayload(spec), `${INVALID} in ${what} `);
 }
 
 /** Checks the templates of the secrets and configs that the service names. @throws StatusError (INVALID_ARGUMENT) */
 export function checkNamedTemplates(spec: ServiceSpec, read: StoreReader): void {
   const secret = (id: string) => read.get("secret", id)?.spec;
   const config = (id: string) => read.get("config", id)?.spec;
-  orInvalid(TemplateError, () => checkPayloadsOf(spec, { secret, config }), INVALID);
+  orInvalid(TemplateError, () => checkPayloadsOf(spec, { secret, config }), `${INVALID} `);
 }

@@ -3,7 +3,7 @@ import type { ServiceSpec } from "../../../../api/generated/docker/swarmkit/v1/s
 import { Writer } from "../../../../api/generated/tswarm/v1/service_images.js";
 import {
   type Loss,
-  lossText,
+  lossWarning,
   lostProtections,
   PROTECTION_LABELS,
   unmeantLoss,
@@ -35,7 +35,7 @@ function refuseUnmeant(write: ServiceWrite, read: StoreReader): void {
 
 function warningsOf(read: StoreReader, before: ServiceSpec | undefined, after: ServiceSpec): readonly string[] {
   const losses = lossesOf(read, before, after);
-  return losses.length > 0 ? [`the change removes ${lossText(losses)}, so the service is less protected`] : [];
+  return losses.length > 0 ? [lossWarning(losses)] : [];
 }
 
 function lossesOf(read: StoreReader, before: ServiceSpec | undefined, after: ServiceSpec): readonly Loss[] {
