@@ -16,7 +16,7 @@ export interface Terminal {
   readonly hasColour: boolean;
   /** Returns the width of the screen in cells. */
   columns(): number;
-  /** Returns the width of standard output in cells; undefined when it is not a screen. */
+  /** Returns the width of standard output in cells; undefined when it is not a screen, or reports no width. */
   outputColumns(): number | undefined;
   /** Returns the height of the screen in lines. */
   rows(): number;
@@ -60,9 +60,10 @@ export function processTerminal(): Terminal {
     pass: (bytes, to) => pass(to === "output" ? process.stdout : process.stderr, bytes),
     isScreen: error.isTTY === true && process.env.TERM !== "dumb",
     hasColour: output.isTTY === true && process.env.TERM !== "dumb" && !process.env.NO_COLOR,
-    columns: () => error.columns ?? output.columns ?? FALLBACK_COLUMNS,
-    outputColumns: () => output.columns,
-    rows: () => error.rows ?? output.rows ?? FALLBACK_ROWS,
+    // A pseudo-terminal whose size nobody has set, as in many pipelines, reports 0.
+    columns: () => error.columns || output.columns || FALLBACK_COLUMNS,
+    outputColumns: () => output.columns || undefined,
+    rows: () => error.rows || output.rows || FALLBACK_ROWS,
     readSecret: (prompt) => readSecret(process.stdin, process.stderr, prompt),
     input: standardInput(() => process.stdin),
     isOutputScreen: output.isTTY === true,
