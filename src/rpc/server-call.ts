@@ -173,9 +173,14 @@ export function clientStream<Request, Response>(
 }
 
 async function* requestsOf<Request>(call: ServerReadableStream<Request, unknown>): AsyncGenerator<Request> {
-  // The end of the requests is not the end of the call.
-  yield* call.iterator({ destroyOnReturn: false }) as AsyncIterable<Request>;
-  if (await wasReset(call)) throw new Error("the client disconnected");
+  try {
+    // The end of the requests is not the end of the call.
+    yield* call.iterator({ destroyOnReturn: false }) as AsyncIterable<Request>;
+  } catch (error) {
+    if (!call.cancelled) throw error;
+  }
+  // A client that goes away is no defect, so it gets a status instead of a stack trace in the log.
+  if (await wasReset(call)) throw new StatusError(status.CANCELLED, "the client disconnected");
 }
 
 /**
