@@ -157,6 +157,8 @@ async function withNames(command: Command, action: Action): Promise<Action> {
   return (await import("./up/with-short-names.js")).withShortNames(command, action);
 }
 
+const PEM_AS_ARGUMENT = "an argument is the content of a PEM file; give the path of the file instead";
+
 /** Sends commander's output to the terminal, and turns its errors into exceptions with one line. */
 function configure(command: Command, terminal: Terminal, onUsageError: (text: string, command: Command) => void): void {
   command.exitOverride().configureOutput({
@@ -170,7 +172,8 @@ function configure(command: Command, terminal: Terminal, onUsageError: (text: st
         .replace(/^error: /, "")
         .replace(/\.$/, "")
         .replace(/\s*\n\s*/g, " ");
-      onUsageError(`${line}; see ${pathOf(command)} --help`, command);
+      const problem = line.startsWith("unknown option '-----BEGIN ") ? PEM_AS_ARGUMENT : line;
+      onUsageError(`${problem}; see ${pathOf(command)} --help`, command);
     },
   });
   for (const child of command.commands) configure(child, terminal, onUsageError);

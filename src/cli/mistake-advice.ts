@@ -41,7 +41,14 @@ const PLAIN_WORDS: readonly (readonly [RegExp, string])[] = [
     /is in use by the following services?: (ingress policy [^\s,;]+(?:, ingress policy [^\s,;]+)*)$/g,
     'is in use by $1, in the setting basic-auth; to list the policies, run "tsctl ingress policy ls"',
   ],
-  [/would share a node with another member of its service/g, "would share a node with another replica of its service"],
+  [
+    /(volume \S+) would share a node with another member of its service/g,
+    "each node that could take $1 already has another replica of the same service",
+  ],
+  [
+    /^the leader has changed$/,
+    "the command was interrupted, because the cluster's leader has changed; if the command changes something, check whether the change was made before you run the command again",
+  ],
   [
     /(?:ContainerSpec: )?(sysctl "[^"]+" is not in a separate kernel namespace)/g,
     "$1, so a container cannot set it; remove the sysctl from the service, and set it on the hosts",

@@ -190,6 +190,14 @@ function rpcError({ code, details, refusal }: CallFailure, path: string, server:
         );
       }
       return new RpcError(plainConnectionError(details) || "the cluster is not available", code);
+    case Status.UNKNOWN:
+      // These are the words of grpc-js for a handler that has thrown.
+      if (!/^unknown error$/i.test(details)) break;
+      return new RpcError(
+        `the request failed in tswarmd at ${where}, which gave no reason; try again; if the request fails again, check the log of that tswarmd`,
+        code,
+        refusal,
+      );
     case Status.DEADLINE_EXCEEDED:
       return timeoutError(server);
     case Status.PERMISSION_DENIED:

@@ -93,7 +93,8 @@ export class RepeatedLines {
   #flushCount(logged: LoggedLine, now: number): void {
     if (logged.count > 0) {
       const minutes = Math.max(1, Math.round((logged.last - logged.since) / 60_000));
-      this.#write(`${logged.line} (${logged.count} more times, over ${minutes} min)`, logged.priority);
+      const times = logged.count === 1 ? "once" : `${logged.count} times`;
+      this.#write(`${logged.line} (repeated ${times} in ${minutes} min)`, logged.priority);
     }
     logged.count = 0;
     logged.toldAt = now;

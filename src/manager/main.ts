@@ -84,7 +84,9 @@ function readCommand(argv: readonly string[]): Command {
     heartbeatTicks: parseInteger(values["heartbeat-ticks"], "heartbeat-ticks", HEARTBEAT_TICKS, 1000),
   };
   if (raft.electionTicks <= raft.heartbeatTicks) {
-    throw new ManagerStartError("--election-ticks must be well above --heartbeat-ticks");
+    throw new ManagerStartError(
+      `--election-ticks (${raft.electionTicks}) must be greater than --heartbeat-ticks (${raft.heartbeatTicks}); the defaults are ${ELECTION_TICKS} and ${HEARTBEAT_TICKS}`,
+    );
   }
   const support = values["support-socket"];
   const bootstrap = values.bootstrap === undefined ? undefined : readBootstrap(values.bootstrap);

@@ -224,7 +224,10 @@ export class Manager implements ServingManager {
     try {
       mkdirSync(stateDir, { recursive: true, mode: 0o700 });
     } catch (error) {
-      throw new ManagerStartError(`cannot use the state directory ${stateDir}: ${(error as Error).message}`);
+      const { code, message } = error as NodeJS.ErrnoException;
+      const cause =
+        code === "EEXIST" ? "that path is not a directory; move the file away, or choose another path" : message;
+      throw new ManagerStartError(`cannot use the state directory ${stateDir}: ${cause}`);
     }
   }
 
@@ -308,7 +311,7 @@ export class Manager implements ServingManager {
       if (error instanceof LogLockedError && error.reason !== "data-key-unknown") {
         if (this.#phase !== "starting") return;
         this.#phase = "locked";
-        this.log(`locked: ${error.message}`, "warning");
+        this.log(`locked: ${error.message}; to enter the unlock key, run "tsctl unlock"`, "warning");
         return;
       }
       if (error instanceof RaftError && error.code === "removed") return this.#removed();

@@ -5,6 +5,8 @@ export interface Candidate {
   readonly id: string;
   /** The name of a service, network or task, or the hostname of a node. */
   readonly name: string;
+  /** Tells the candidate from others of the same name in an error, such as "network web". */
+  readonly shownAs?: string;
 }
 
 /** How many matches of an ambiguous argument are listed, so that the error stays short. */
@@ -39,7 +41,9 @@ function distinct<T extends Candidate>(candidates: readonly T[]): T[] {
 }
 
 function ambiguous(kind: string, argument: string, found: readonly Candidate[]): ClientError {
-  const shown = found.slice(0, MAX_SHOWN).map(({ id, name }) => (name === "" ? id : `${id} (${name})`));
+  const shown = found
+    .slice(0, MAX_SHOWN)
+    .map(({ id, name, shownAs = name }) => (shownAs === "" ? id : `${id} (${shownAs})`));
   if (found.length > MAX_SHOWN) shown.push(`${found.length - MAX_SHOWN} more`);
   return new ClientError(
     `${kind} ${argument} is ambiguous (${found.length} matches): ${shown.join(", ")}; specify the one that you mean by its full ID`,

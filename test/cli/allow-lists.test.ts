@@ -261,14 +261,14 @@ test("a write warns of a new name, of a wildcard that ends connections, and of n
     "tsctl: warning: the new tswarm.allow-to of shop_web is stored, but may not be enforced on node host1 yet",
   ]);
   const wildcard = await stderr(deploy(web("*.example:443")));
-  t.regex(wildcard, /allow-to is widened: .* such as \*.example at port 443/);
+  t.regex(wildcard, /allow-to is widened: .* such as \*.example on port 443/);
   t.regex(wildcard, /ends the open connections .* wildcard \*.example.* after its next DNS lookup of that host/s);
   const pages = cluster.manager.store.view((read) => CHANGES.pages.all(read));
   t.is(pages.flatMap(({ events }) => events).filter(({ action }) => action === "open").length, 1);
-  t.regex(await stderr(deploy(web("*.example:443", { cap_add: ["NET_ADMIN"] }))), /allow no connections, .* NET_ADMIN/);
+  t.regex(await stderr(deploy(web("*.example:443", { cap_add: ["NET_ADMIN"] }))), /will be blocked, .* NET_ADMIN/);
   const networks = { back: { ipam: { config: [{ subnet: "10.9.0.0/24" }] } } };
   const onOverlay = web("*.example:443", { dns: ["10.9.0.53"], networks: ["back"] });
-  t.regex(await stderr(deploy(onOverlay, "", { networks })), /allow no connections, .* on the service's own networks/);
+  t.regex(await stderr(deploy(onOverlay, "", { networks })), /will be blocked, .* on the service's own networks/);
   t.regex(await stderr(`${CREATE} --network shop_back --dns 10.9.0.53 --allow-to a.example`), /own networks/);
   t.is(await stderr("service update --detach db --label-add a=b"), "");
 });

@@ -87,7 +87,10 @@ const NO_BACKUP: Readonly<Record<string, readonly [BackupRun | Refusal, RegExp]>
     /^tsctl: the backup of volume data failed: it cannot be restored\n$/,
   ],
   "is cancelled": [run(Phase.FAILED, { isCanceled: true }), /^tsctl: the backup of volume data was cancelled\n$/],
-  "is forgotten": [new Refusal(Code.NOT_FOUND, "no such run"), /^tsctl: no such run; /],
+  "is forgotten": [
+    new Refusal(Code.NOT_FOUND, "no such run"),
+    /^tsctl: cannot follow the progress any longer: no such run; the last known state is that the backup /,
+  ],
 };
 
 for (const [title, [step, error]] of Object.entries(NO_BACKUP)) {

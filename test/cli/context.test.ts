@@ -32,7 +32,10 @@ test("contexts are created, listed, used and removed, and an explicit target ove
   t.deepEqual(await tsctl(["node", "ls"]), away(socket));
   t.deepEqual(await tsctl(["node", "ls"], { TSWARM_HOST: "/nowhere/x" }), away("/nowhere/x"));
   t.deepEqual(await tsctl(["node", "ls", "-s", "/nowhere/y"]), away("/nowhere/y"));
-  t.regex((await tsctl(["context", "rm", "there"])).text, /context there is in use/);
+  t.regex(
+    (await tsctl(["context", "rm", "there"])).text,
+    /context "there" was not removed, because it is the current context/,
+  );
   t.deepEqual(await tsctl(["context", "rm", "--force", "there"]), { status: 0, text: "there\n" });
   t.deepEqual(await tsctl(["context", "show"]), { status: 0, text: "default\n" });
 });

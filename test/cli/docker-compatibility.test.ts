@@ -73,7 +73,7 @@ const ANSWERED: readonly (readonly [string, RegExp])[] = [
     "service ls --filter colour=red",
     /^tsctl: --filter: "colour=red" is not a valid filter; write id=, name=, mode=, runtime= or label=/,
   ],
-  ["node ls --filter role=king", /^tsctl: --filter: role=king is not manager or worker\n$/],
+  ["node ls --filter role=king", /^tsctl: --filter: "king" is not a valid value for role; use manager or worker\n$/],
   ["service logs web --until 1m --follow", /^tsctl: --until cannot be combined with --follow\n$/],
   [
     "service create sleep 1 --name x",

@@ -66,7 +66,10 @@ const wrongUsage: readonly (readonly [readonly string[], RegExp])[] = [
     ["service", "ps", "web", "--filter", "state=up"],
     /--filter: "state=up" is not a valid filter\n +Write desired-state=, /,
   ],
-  [["service", "ps", "web", "--filter", "desired-state=up"], /--filter: desired-state=up is not ready, running, /],
+  [
+    ["service", "ps", "web", "--filter", "desired-state=up"],
+    /--filter: "up" is not a valid value for desired-state\n +Use ready, running, /,
+  ],
   [["network", "create", "shop", "--subnet", "10.0.0.0"], /--subnet: "10\.0\.0\.0" is not a subnet/],
   [
     ["network", "create", "--subnet", "10.0.0.0/8", "--subnet", "10.1.0.0/16", "x"],

@@ -191,7 +191,7 @@ test("a pasted restriction is refused for every client, before the first change"
     [`service create -d -l ${PASTED}=none -- true`, PASTED_TEXT],
     [
       "service create -d -l \u00a0tswarm.allow-to=none -- true",
-      '--label: "\\u00a0tswarm.allow-to=none" is not KEY=VALUE',
+      '--label: the key "\\u00a0tswarm.allow-to" contains an invisible space character; write KEY=VALUE without spaces in the key',
     ],
     [`service create -d --allow-to ${MASKED} -- true`, `--allow-to: ${MASK_TEXT}`],
     [`ingress enable --email a@shop.test --trusted-proxy ${MASKED}`, `--trusted-proxy: ${MASK_TEXT}`],

@@ -106,5 +106,5 @@ test("net inspect asks for the network or the service, and its status tells of d
   peer.networks = [{ ...SHOP, spec: { ...SHOP.spec!, annotations: { name: "web", labels: {}, indices: [] } } }];
   const both = await tsctl(peer, "net", "inspect", "web");
   t.is(both.status, 1);
-  t.regex(both.stderr, /network or service web is ambiguous \(2 matches\)/);
+  t.regex(both.stderr, /network or service web is ambiguous \(2 matches\): \w+ \(network web\), \w+ \(service web\)/);
 });

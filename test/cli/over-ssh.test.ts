@@ -36,7 +36,10 @@ test("a script gets its arguments and input unchanged, and returns nothing of th
 test("the reason of a host that refuses the connection is shown", async (t) => {
   const { status, stderr } = await start(["-s", `ssh://a${process.execPath}/socket`, "node", "ls"], laptop(t)).outcome;
   t.is(status, 1);
-  t.regex(stderr, /^tsctl: a: cannot open .*: ENOTDIR\n$/);
+  t.regex(
+    stderr,
+    /^tsctl: a: cannot open .* \(a part of the path is not a directory\)\n {2}Check the path of the socket\.\n$/,
+  );
 });
 
 test("a host without a manager is passed over, and a write that may have arrived is not repeated", async (t) => {
@@ -58,7 +61,7 @@ test("a host without a manager is passed over, and a write that may have arrived
   t.like(withOneLine(await create()), {
     status: 0,
     stderr:
-      'tsctl: using the manager b, after a failed attempt at a: no manager runs on that host; to see why, log in to that host and run "tsctl info"\n',
+      'tsctl: using the manager b, because tsctl cannot use a: no manager runs on that host; to see why, log in to that host and run "tsctl info"\n',
   });
   t.is(second.requests("createNetwork").length, 1);
 });

@@ -66,9 +66,9 @@ test("what the cluster would refuse is not sent", async (t) => {
   const config = path("config", 1_024_000);
   await refused(t, 2, /NAME: "-x" is not a valid name/, "secret", "create", "--", "-x", empty);
   await refused(t, 2, /NAME: "a{65}" is not a valid name/, "config", "create", "a".repeat(65), empty);
-  await refused(t, 2, /FILE: .*empty is empty/, "secret", "create", "x", empty);
-  await refused(t, 2, /FILE: .* is longer than 511999 bytes/, "secret", "create", "x", secret);
-  await refused(t, 2, /FILE: .* is longer than 1023999 bytes/, "config", "create", "x", config);
+  await refused(t, 2, /secret was not created, because .*empty is empty/, "secret", "create", "x", empty);
+  await refused(t, 2, /tsctl: the content of .* is longer than 511999 bytes/, "secret", "create", "x", secret);
+  await refused(t, 2, /tsctl: the content of .* is longer than 1023999 bytes/, "config", "create", "x", config);
   await refused(
     t,
     2,
@@ -80,7 +80,7 @@ test("what the cluster would refuse is not sent", async (t) => {
     "x",
     secret,
   );
-  await refused(t, 2, /FILE: cannot read \/nonexistent/, "config", "create", "x", "/nonexistent");
+  await refused(t, 2, /tsctl: cannot read \/nonexistent/, "config", "create", "x", "/nonexistent");
   await refused(t, 2, /missing required argument 'file'/, "secret", "create", "x");
   t.deepEqual(peer.calls, []);
 });

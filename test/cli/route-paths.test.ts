@@ -63,7 +63,7 @@ test("routes that match one path differently are claimed and shown apart", async
 test("a loop is refused, within a service and across two, and named when a removal makes one", async (t) => {
   const { tsctl, create } = await startCluster(t);
   const refusals = {
-    "path=/app redirect=/app/": /would redirect to itself; .*\.path-match to exact\n$/,
+    "path=/app redirect=/app/": /would redirect to itself; .*\.old\.path-match=exact, \S+\.old\.redirect=\/app\/\n$/,
     "path=/app path-match=exact redirect=/app":
       /redirect: the redirect would loop \(a\.test\/app → a\.test\/app\); change/,
     "redirect=/app/":

@@ -182,7 +182,7 @@ test("--move-volumes leaves a member that could only join a sibling, says so, an
     status: 0,
     stdout: "host1\n",
     stderr:
-      'tsctl: warning: volume rows would share a node with another replica of its service (node host2 has db.2); the data of two replicas would then be on one node and could be lost together, so the volume stays on node host1; the task that uses the volume cannot run until host1 is active again; to move the volume anyway, run "tsctl volume move rows --to NODE"\n',
+      'tsctl: warning: volume rows was not moved off node host1, because each node that could take volume rows already has another replica of the same service (node host2 has db.2); on one node, the data of both replicas could be lost together; the task that uses the volume cannot run until host1 is active again; to move the volume anyway, run "tsctl volume move rows --to NODE"\n',
   });
   t.is(availability(t), Availability.DRAIN);
 });
@@ -197,7 +197,8 @@ test("--move-volumes moves nothing when a later move would be refused", async (t
   peer.overrides.set("planDrain", () => DrainPlan.fromPartial({ moves }));
   t.like(withOneLine(await drain(t)), {
     status: 1,
-    stderr: "tsctl: volume x cannot move; node host1 was not drained\n",
+    stderr:
+      "tsctl: node host1 was not drained, because volume x cannot move; no volume was moved; correct the cause, and run the command again\n",
   });
   t.deepEqual([...peer.requests("startMove"), ...peer.requests("updateNode")], []);
 });
@@ -213,7 +214,7 @@ test("under a leader that cannot plan, retire says so, and does not drain a memb
   t.is(outcome.status, 1);
   t.regex(
     oneLine(outcome.stderr),
-    /warning: only the placement constraints were checked.*\n.*has db.2\); node host2 was not drained\n$/,
+    /warning: only the placement constraints were checked.*\n.*node host2 was not drained, because .*has db.2\); add a node, .*\n$/,
   );
   t.deepEqual(peer.requests("updateNode"), []);
 });

@@ -174,16 +174,19 @@ test("changes of a node say what they strand, and succeed", async (t) => {
   t.is(await warnings("update --availability drain host2"), "");
   t.regex(
     await warnings("update --label-rm zone host1"),
-    /^volume rows is on node host1: service db .* constraints\n.*\n$/,
+    /^service db will stop, because node host1 no longer meets .* volume rows is on host1; .*volume move rows.*\n$/,
   );
-  t.regex(await warnings("update --availability pause host1"), /^volume rows .* while the node is paused\n.*\n$/);
+  t.regex(
+    await warnings("update --availability pause host1"),
+    /^service db .* while node host1 is paused, because volume rows .*--availability active host1.*\n$/,
+  );
   t.regex(
     await warnings("update --availability drain host1"),
-    /^volume rows .* service db will stop.*\n.*--move-volumes host1.*\n$/,
+    /^service db will stop until .* volume rows .*--move-volumes host1.*\n$/,
   );
   t.regex(
     await warnings("rm --force host1"),
-    /^volume idle .*\nvolume rows .* stays on node host1 when that node is removed.*\n.*volume release.*\n.*may still be writing data for services db, web; .*\n$/,
+    /^volume idle, .*\nremoving node host1 leaves volume rows behind, so service db .*volume release.*\n.*may still be writing data for services db, web; .*\n$/,
   );
 });
 

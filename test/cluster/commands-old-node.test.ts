@@ -14,7 +14,7 @@ test("a manager or a node of 0.3.0 is named in one line", async (t) => {
         ["cp", "db:/etc/hosts", cluster.directory],
         ["net capture", "db"],
       ] as const) {
-        const stderr = `tsctl: ${who} an older tswarm without ${command}: upgrade it\n`;
+        const stderr = `tsctl: ${who} an older tswarm without ${command}\n  Upgrade it.\n`;
         t.like(cluster.outcome([...command.split(" "), ...args]), { status: 1, stdout: "", stderr });
       }
       const run = cluster.outcome(["run", "db", "--", "echo", "ran"]);

@@ -87,7 +87,7 @@ async function enter(t: ExecutionContext, cluster: Cluster): Promise<void> {
   sh(cluster, "host2", `for to in 172.16.0.0/12 192.168.0.0/16 10.128.0.0/9; do ip route add $to via ${router}; done`);
   t.regex(
     oneLine(await refusal(cluster, "host2", join(tokens.worker))),
-    /no subnet for tswarm0 is free .*"tsctl net gateway SUBNET"/,
+    /cannot choose a subnet for the gateway bridge tswarm0, because .*"tsctl net gateway SUBNET"/,
   );
   await failToEnter(t, cluster, "host2", join(tokens.manager));
   t.is((await nodeStates(cluster.socket)).length, 1);
@@ -104,7 +104,7 @@ async function enter(t: ExecutionContext, cluster: Cluster): Promise<void> {
   );
   t.regex(
     report.replaceAll(/\s+/g, " "),
-    /WARN gateway subnet: tswarm0 \(192.168.240.0\/20\) overlaps this host's route to 192.168.241.0\/24/,
+    /WARN gateway subnet: the gateway bridge tswarm0 uses the subnet 192.168.240.0\/20, which conflicts with this host's route to 192.168.241.0\/24/,
   );
 
   cluster.control(["leave"], "host2");

@@ -207,7 +207,7 @@ test("invalid cluster flags are refused", async (t) => {
   for (const [args, line] of [
     [["--join", "here"], /--join: "here" is not HOST:PORT/],
     [["--join", "127.0.0.1:1", "--force-new-cluster"], /--force-new-cluster cannot be used with --join/],
-    [["--election-ticks", "1"], /--election-ticks must be well above/],
+    [["--election-ticks", "1"], /--election-ticks \(1\) must be greater than --heartbeat-ticks/],
     [["--bootstrap", "/nonexistent"], /--bootstrap: ENOENT/],
     [["--bootstrap", "/nonexistent", "--join", "127.0.0.1:1"], /--bootstrap: /],
     [["--force-new-cluster"], /no Raft log found|no certificate/],

@@ -181,7 +181,7 @@ test("a manager without a cluster does not create one by itself", async (t) => {
   await oneLine(
     t,
     flags(dir, ...support),
-    /^tswarm-manager: cannot get a certificate for this manager: connect ENOENT \S+agent\.sock$/m,
+    /^tswarm-manager: cannot get a certificate for this manager: tswarmd is not listening at \S+agent\.sock; check .* its socket$/m,
   );
   const begun = run(t, flags(dir, ...bootstrap(dir)));
   await begun.ready;

@@ -25,7 +25,7 @@ const createTarget: Action = async (invocation) => {
   }
   if (target.passwordSecret === "") {
     throw new UsageError(
-      '--password-secret is required; store a recovery key with "tsctl secret create", then pass the name of that secret to --password-secret',
+      '--password-secret is required; this flag names a secret with the password that encrypts the backups (the recovery key); create a password with "openssl rand -hex 32 > recovery.key", and keep a copy outside the cluster; to store the password for --password-secret backup-key, run "tsctl secret create backup-key recovery.key"',
     );
   }
   await putTarget(invocation, target, false);

@@ -189,7 +189,7 @@ const removeContexts: Action = async (invocation: Invocation) => {
       contextNamed(known, name, "context rm");
       if (name === known.current && !isForced) {
         throw new UsageError(
-          `context ${name} is in use, so it was not removed; to remove it anyway and switch to the default context, add --force`,
+          `context "${name}" was not removed, because it is the current context; to remove it anyway and switch to the default context, add --force`,
         );
       }
     }

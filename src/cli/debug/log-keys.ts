@@ -40,6 +40,11 @@ export async function openLogKeys(
     const kek = state === "sealed" ? parseUnlockKey(await readUnlockKey(unlockKeyFile!, terminal)) : undefined;
     return await KeyFile.open({ file, kek });
   } catch (error) {
+    if (error instanceof LogLockedError && error.reason === "unlock-key-wrong") {
+      throw new CommandError(
+        `${error.message}; pass the key that was valid when this manager last ran with --unlock-key-file; to see the cluster's current key, run "tsctl unlock-key"`,
+      );
+    }
     if (error instanceof KeyFileError || error instanceof LogLockedError) throw new CommandError(error.message);
     if ((error as NodeJS.ErrnoException).code !== undefined) throw new CommandError((error as Error).message);
     throw error;

@@ -40,7 +40,7 @@ export async function givenValues(invocation: Invocation): Promise<Values> {
 /** Reads a file as Compose reads `.env`. @param file `-` for standard input @throws UsageError */
 export async function importedValues({ terminal }: Invocation, file: string): Promise<Values> {
   const shown = file === "-" ? "standard input" : file;
-  const bytes = await readBytes(file, "FILE", terminal.input.bytes, MAX_FILE_BYTES);
+  const bytes = await readBytes(file, undefined, terminal.input.bytes, MAX_FILE_BYTES);
   const unset = new Set<string>();
   const all = readOrRefuse(() => readDotenv(bytes, shown, new Variables(terminal.env, unset, undefined, "compose")));
   // The name after such a dollar is often the rest of a password.

@@ -15,7 +15,8 @@ const gateway: Action = async (invocation) => {
   const node = await invocation.connectNode();
   if (text !== undefined) await node.call(LocalNodeService.setGateway, { subnet }, settings.longTimeoutMs);
   const status = await node.call(LocalNodeService.getGateway, {}, settings.longTimeoutMs);
-  if (status.subnet === "") throw new CommandError(`no subnet for tswarm0 is free: ${CHOOSE_GATEWAY}`);
+  if (status.subnet === "")
+    throw new CommandError(`no free subnet was found for the gateway bridge tswarm0; ${CHOOSE_GATEWAY}`);
   if (settings.format === "json") printJson(invocation, status);
   else terminal.write(`${status.subnet}\n`);
   if (status.clashes.length > 0) printWarnings(terminal, [describeGatewayClashes(status)]);

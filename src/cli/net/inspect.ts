@@ -170,6 +170,7 @@ async function findTarget(connection: Connection, argument: string): Promise<Tar
     ...networks.flat().map((network) => ({
       id: network.id,
       name: networkName(network),
+      shownAs: `network ${networkName(network)}`,
       networkId: network.id,
       serviceId: "",
       title: `Network ${networkName(network)}${facts(
@@ -181,6 +182,7 @@ async function findTarget(connection: Connection, argument: string): Promise<Tar
     ...services.flat().map((service) => ({
       id: service.id,
       name: serviceName(service),
+      shownAs: `service ${serviceName(service)}`,
       networkId: "",
       serviceId: service.id,
       title: `Service ${serviceName(service)}${facts((service.endpoint?.virtualIps ?? []).map(({ addr }) => `VIP ${addr.split("/")[0]}`))}`,

@@ -38,12 +38,17 @@ export async function drainWithVolumes(
   const before = node.spec?.availability ?? Availability.ACTIVE;
   const notDrained =
     before === Availability.DRAIN ? `node ${name} was already drained` : `node ${name} was not drained`;
+  const refused = (refusal: string, advice: string) => {
+    const outcome = before === Availability.DRAIN ? `${notDrained}, but` : `${notDrained}, because`;
+    return new CommandError(`${outcome} ${withPlainWords(refusal)}; ${advice}`);
+  };
   // A change that cannot be made is refused before anything moves.
   const spec = node.spec && drain(node.spec);
   if (!isForGood) {
-    await checkPlan(invocation, connection, node).catch((error: unknown) => {
+    const refusal = await checkPlan(invocation, connection, node).catch((error: unknown) => {
       throw withOutcome(error, notDrained);
     });
+    if (refusal) throw refused(refusal, "no volume was moved; correct the cause, and run the command again");
   }
   if (spec) await warnOfNodeChange(invocation, connection, node, spec, 1);
   printWarnings(invocation.terminal, await leftByDrain(connection, node, true));
@@ -52,7 +57,9 @@ export async function drainWithVolumes(
     throw withOutcome(error, notDrained);
   });
   const [refusal] = staying.values();
-  if (isForGood && refusal !== undefined) throw new CommandError(`${refusal}; ${notDrained}`);
+  if (isForGood && refusal !== undefined) {
+    throw refused(refusal, 'add a node, or choose a node yourself with "tsctl volume move VOLUME --to NODE"');
+  }
   if (spec && staying.size > 1) await warnOfNodeChange(invocation, connection, node, spec);
   await changeNode(connection, node, drain);
   await moveAll(invocation, connection, node, staying).catch(async (error: unknown) => {
@@ -62,18 +69,22 @@ export async function drainWithVolumes(
   });
   const warnings = [...staying].map(
     ([volume, refusal]) =>
-      `${withPlainWords(refusal)}; the data of two replicas would then be on one node and could be lost together, so the volume stays on node ${name}; the task that uses the volume cannot run until ${name} is active again; to move the volume anyway, run "tsctl volume move ${volume} --to NODE"`,
+      `volume ${volume} was not moved off node ${name}, because ${withPlainWords(refusal)}; on one node, the data of both replicas could be lost together; the task that uses the volume cannot run until ${name} is active again; to move the volume anyway, run "tsctl volume move ${volume} --to NODE"`,
   );
   printWarnings(invocation.terminal, warnings);
 }
 
-/** Warns of the tasks that get no other node. @throws ClientError when one of the moves would be refused */
-async function checkPlan({ terminal, settings }: Invocation, connection: Connection, node: Node): Promise<void> {
+/** Warns of the tasks that get no other node. @returns why one of the moves would be refused, if so */
+async function checkPlan(
+  { terminal, settings }: Invocation,
+  connection: Connection,
+  node: Node,
+): Promise<string | undefined> {
   const volumes = heldBy(node.id, await listPins(connection)).map(({ name }) => name);
   const plan = await askDrainPlan(connection, node.id, volumes, settings.longTimeoutMs);
   const refused = plan?.moves.find((move) => move.refusal !== "" && !wouldJoinSibling(move));
-  if (refused) throw new ClientError(refused.refusal);
-  printWarnings(terminal, drainWarnings(plan));
+  if (!refused) printWarnings(terminal, drainWarnings(plan));
+  return refused?.refusal;
 }
 
 /**

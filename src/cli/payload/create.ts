@@ -41,10 +41,10 @@ export function createPayload(kind: PayloadKind): Action {
     checkName(name);
     const flags = new FlagReader(invocation.flags);
     const labels = parseLabels(flags.texts("--label"), "--label");
-    const data = await readBytes(path, "FILE", invocation.terminal.input.bytes, kind.maxBytes - 1);
-    if (data.length === 0) throw new UsageError(`FILE: ${path === "-" ? "standard input" : path} is empty`);
-    const warning = encodingWarning(data);
+    const data = await readBytes(path, undefined, invocation.terminal.input.bytes, kind.maxBytes - 1);
     const file = path === "-" ? "standard input" : path;
+    if (data.length === 0) throw new UsageError(`the ${kind.name} was not created, because ${file} is empty`);
+    const warning = encodingWarning(data);
     if (warning) printWarnings(invocation.terminal, [`${file} ${warning}; it is stored unchanged`]);
     printWarnings(invocation.terminal, labelWarnings(kind.name, labels));
     const driver = flags.value("--template-driver", oneOf("golang"));

@@ -30,7 +30,8 @@ const MAX_PLANS = 10;
 
 export const CANCELLED = "the deployment was cancelled";
 const INTERRUPTED = "the deployment was interrupted";
-const keptText = (stack: string): string => `changes made so far are kept, see "tsctl stack ps ${stack}"`;
+const keptText = (stack: string): string =>
+  `the changes made so far are kept; to see the stack's tasks, run "tsctl stack ps ${stack}"`;
 
 export type DeploymentOutcome = typeof ExitCode.success | typeof ExitCode.interrupted | "outdated";
 

@@ -105,7 +105,7 @@ function display(invocation: Invocation, isOnce: boolean): (views: readonly Usag
     const errors = [...new Set(views.map(({ usage }) => usage.error).filter((error) => error !== ""))].map(visible);
     if (!screen) {
       terminal.write(table);
-      for (const error of errors) printWarnings(terminal, [error]);
+      for (const error of errors) printWarnings(terminal, [`the usage of some tasks cannot be shown: ${error}`]);
       return;
     }
     const lines = [...table.trimEnd().split("\n"), ...errors];

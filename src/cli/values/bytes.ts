@@ -3,17 +3,19 @@ import { UsageError } from "../failure.js";
 
 /**
  * Reads the bytes of a file, or of standard input for `-`.
+ * @param flag begins each error; undefined where the path says enough
  * @param input the bytes of standard input
  * @param maxBytes the limit on the size; more is not read
  * @throws UsageError when it cannot be read or is longer
  */
 export async function readBytes(
   path: string,
-  flag: string,
+  flag: string | undefined,
   input: () => AsyncIterable<Uint8Array>,
   maxBytes: number,
 ): Promise<Buffer> {
   const name = path === "-" ? "standard input" : path;
+  const prefix = flag === undefined ? "" : `${flag}: `;
   const chunks: Buffer[] = [];
   let length = 0;
   try {
@@ -24,8 +26,8 @@ export async function readBytes(
       chunks.push(bytes);
     }
   } catch (error) {
-    throw new UsageError(`${flag}: cannot read ${name}: ${(error as Error).message}`);
+    throw new UsageError(`${prefix}cannot read ${name}: ${(error as Error).message}`);
   }
-  if (length > maxBytes) throw new UsageError(`${flag}: the content of ${name} is longer than ${maxBytes} bytes`);
+  if (length > maxBytes) throw new UsageError(`${prefix}the content of ${name} is longer than ${maxBytes} bytes`);
   return Buffer.concat(chunks);
 }

@@ -17,7 +17,9 @@ export function filterValues(
       throw new UsageError(`${flag}: "${text}" is not a valid filter; write ${choice(keys)}, followed by a value`);
     }
     const { words } = known[key]!;
-    if (words && !words.includes(value)) throw new UsageError(`${flag}: ${text} is not ${choice(words)}`);
+    if (words && !words.includes(value)) {
+      throw new UsageError(`${flag}: "${value}" is not a valid value for ${key}; use ${choice(words)}`);
+    }
     values.set(key, [...(values.get(key) ?? []), value]);
   }
   return values;

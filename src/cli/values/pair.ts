@@ -6,7 +6,13 @@ export function parseLabels(texts: readonly string[], flag: string): Record<stri
   const labels: Record<string, string> = {};
   for (const text of texts) {
     const [key, value] = splitPair(text);
-    if (key === "" || /\s/.test(key)) throw new UsageError(`${flag}: "${showInvisible(text)}" is not KEY=VALUE`);
+    if (key === "") throw new UsageError(`${flag}: "${showInvisible(text)}" is not KEY=VALUE`);
+    if (/\s/.test(key)) {
+      const space = key.includes(" ") ? "a space" : "an invisible space character";
+      throw new UsageError(
+        `${flag}: the key "${showInvisible(key)}" contains ${space}; write KEY=VALUE without spaces in the key`,
+      );
+    }
     if (Object.hasOwn(labels, key)) throw new UsageError(`${flag}: label ${key} is specified twice`);
     labels[key] = value ?? "";
   }

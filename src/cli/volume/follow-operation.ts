@@ -1,8 +1,9 @@
 /** What the commands have in common that follow a move, a backup or a restore. The leader runs these, so they go on without the command. */
-import type { Connection } from "../../operations/connection.js";
+import { type Connection, RpcError } from "../../operations/connection.js";
 import { ClientError } from "../../operations/failure.js";
 import { patientConnection } from "../../operations/patient-connection.js";
 import type { PollOptions } from "../../operations/poll.js";
+import { Status } from "../../operations/rpc-status.js";
 import { CommandError, ExitCode } from "../failure.js";
 import type { Invocation } from "../invocation.js";
 import { Redraw } from "../render/redraw.js";
@@ -35,6 +36,11 @@ export async function followOperation<Result>(
     return await wait(patientConnection(manager, options), options);
   } catch (error) {
     if (interrupt.signal.aborted) throw new CommandError(`stopped waiting: ${outcome()}`, ExitCode.interrupted);
+    if (error instanceof RpcError && error.code === Status.NOT_FOUND) {
+      throw new CommandError(
+        `cannot follow the progress any longer: ${error.message}; the last known state is that ${outcome()}`,
+      );
+    }
     throw error instanceof ClientError ? new CommandError(`${error.message}; ${outcome()}`) : error;
   } finally {
     endListening();

@@ -1,6 +1,8 @@
 /** Connects to the socket of a manager over SSH. Of several hosts it takes the first whose manager has a leader. */
+
 import type { ClientHttp2Session } from "node:http2";
 import { Duplex } from "node:stream";
+import { getSystemErrorMap } from "node:util";
 import { DEFAULT_CONTROL_SOCKET } from "../../model/nodes/local-sockets.js";
 import { chooseManager, type Reached } from "../rpc/choose-manager.js";
 import { ConnectError } from "../rpc/errors.js";
@@ -151,7 +153,9 @@ export class ManagerDialer {
 /** @param printed the relay's last line: a code of the system, or nothing when the other side has hung up */
 function whyNoManager(host: SshSocket, printed: string): string {
   if (!["", "ENOENT", "ECONNREFUSED", "ECONNRESET", "EPIPE"].includes(printed)) {
-    return `cannot open the manager's socket ${host.path ?? DEFAULT_CONTROL_SOCKET} on that SSH host: ${printed}`;
+    const words = [...getSystemErrorMap().values()].find(([code]) => code === printed)?.[1] ?? printed;
+    const cause = printed === "ENOTDIR" ? "a part of the path is not a directory" : words;
+    return `cannot open the manager's socket ${host.path ?? DEFAULT_CONTROL_SOCKET} on that host (${cause}); check the path of the socket`;
   }
   return 'no manager runs on that host; to see why, log in to that host and run "tsctl info"';
 }

@@ -78,8 +78,13 @@ export async function planGateway(
   const withPools = [...host.uses, ...pools.map((prefix) => ({ prefix, what: prefix, isDivisible: true }))];
   const subnet = chooseGatewaySubnet({ ...host, uses: withPools }) ?? chooseGatewaySubnet(host);
   if (subnet) return subnet;
-  const where = host.pools.length > 0 ? "in the engine's default-address-pools" : "beside this host's routes";
-  throw failedPrecondition(`no subnet for ${GATEWAY_BRIDGE} is free ${where}; ${CHOOSE_GATEWAY}`);
+  const cause =
+    host.pools.length > 0
+      ? "the engine's default-address-pools have no free subnet"
+      : "each subnet that tswarm tried overlaps a route or an address that this host uses";
+  throw failedPrecondition(
+    `cannot choose a subnet for the gateway bridge ${GATEWAY_BRIDGE}, because ${cause}; ${CHOOSE_GATEWAY}`,
+  );
 }
 
 export async function gatewayStatus(context: NodeContext, uses: readonly AddressUse[]): Promise<GatewayStatus> {

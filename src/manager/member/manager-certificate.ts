@@ -171,9 +171,11 @@ export class ManagerCertificate {
       answer = await issue(csrPem);
     } catch (error) {
       const { details, message } = error as Error & { readonly details?: string };
-      throw new ManagerStartError(
-        `cannot get a certificate for this manager: ${plainConnectionError(details ?? message)}`,
+      const cause = plainConnectionError(details ?? message).replace(
+        /^connect (?:ENOENT|ECONNREFUSED) (\S+)$/,
+        "tswarmd is not listening at $1; check that tswarmd is running, and that --support-socket is its socket",
       );
+      throw new ManagerStartError(`cannot get a certificate for this manager: ${cause}`);
     }
     return acceptCertificate({ keyPem, answer, expected: { nodeId, role: NodeRole.MANAGER }, nowMs: clock.now() });
   }

@@ -230,12 +230,16 @@ function checkTogether(routes: readonly HttpRoute[]): void {
         if (owner !== route)
           throw refuse("path", `${other} already serves ${host + path}; give this route another path or host`);
         if (!redirectsToItself(route, host, path)) continue;
-        const exact = route.redirect?.location.endsWith(`${path}/`)
-          ? `; to redirect only ${path} itself, also set the label ${routeLabel("NAME", "path-match")} to exact`
-          : "";
+        const target = route.redirect?.location ?? "";
+        const example = Object.entries({ host, path, "path-match": "exact", redirect: target })
+          .map(([key, value]) => `${routeLabel("old", key)}=${value}`)
+          .join(", ");
+        const advice = target.endsWith(`${path}/`)
+          ? `to redirect only ${path} itself, move the redirect to a second route, for example with the labels ${example}`
+          : `give the redirect its own route with another host or path, in labels such as ${routeLabel("old", "host")} and ${routeLabel("old", "redirect")}`;
         throw refuse(
           "redirect",
-          `${host + path} would redirect to itself; one route cannot both redirect and serve the target of that redirect; give the redirect its own route, with a NAME of your choice in labels such as ${routeLabel("NAME", "redirect")}${exact}`,
+          `${host + path} would redirect to itself; one route cannot both redirect and serve the target of that redirect; ${advice}`,
         );
       }
     }

@@ -88,7 +88,7 @@ export function describeGatewayClashes(status: {
   readonly subnet: string;
   readonly clashes: readonly string[];
 }): string {
-  return `tswarm0 (${status.subnet}) overlaps ${status.clashes.join(", ")}, so packets for those addresses are lost`;
+  return `the gateway bridge tswarm0 uses the subnet ${status.subnet}, which conflicts with ${status.clashes.join(", ")}, so packets for those addresses are lost`;
 }
 
 /** @returns undefined when no candidate is free */

@@ -128,10 +128,10 @@ function widerDestinations(had: AllowList, has: AllowList | undefined): string |
   if (!has)
     return allowsAll(had, EVERYWHERE, undefined) ? undefined : "the service's tasks may connect to all addresses";
   const more = (what: string, ports: PortScope | undefined): string =>
-    `the service's tasks may connect to more destinations, such as ${what} at ${ports ? `port ${scopeText(ports)}` : "all ports"}`;
+    `the service's tasks may connect to more destinations, such as ${what} on ${ports ? `port ${scopeText(ports)}` : "any port"}`;
   for (const { addresses, ports } of grantsOf(has, NO_NODES)) {
     const [added] = subtractRuns(addresses, addressesAt(had, ports));
-    if (added) return more(firstOf(added), ports);
+    if (added) return more(`the address ${firstOf(added)}`, ports);
   }
   const entry = addedName(had, has);
   return entry && more(entry.name ?? HOST_GATEWAY, entry.ports);

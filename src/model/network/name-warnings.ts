@@ -22,7 +22,7 @@ import { isWildcard, matchesName, namePattern } from "./name-patterns.js";
 import { publicRuns } from "./public-address.js";
 import { RESOLVER_ADDRESS } from "./resolver-address.js";
 
-const NO_EFFECT = `the host names in label ${ALLOW_TO_LABEL} allow no connections`;
+const NO_EFFECT = `connections to the host names in label ${ALLOW_TO_LABEL} will be blocked`;
 
 /** Lists the names that can open nothing, as far as the specification alone tells. */
 export function namesWithoutEffect(spec: ServiceSpec): readonly string[] {
@@ -114,7 +114,7 @@ function overlap(a: PortScope | undefined, b: PortScope | undefined): boolean {
 }
 
 function unusedServers(where: string): string {
-  return `${NO_EFFECT}, because the service's DNS servers are ${where}; the addresses of these names are learned from DNS answers, and tswarm does not use answers from such servers; remove the service's DNS setting (--dns, or "dns:" in Compose), or list IP addresses instead of names`;
+  return `${NO_EFFECT}, because tswarm does not trust the service's DNS servers, which are ${where}; tswarm needs trusted DNS answers to learn the addresses of these names; remove the service's DNS setting (--dns, or "dns:" in Compose), or list IP addresses instead of names`;
 }
 
 function isLoopback(address: string): boolean {

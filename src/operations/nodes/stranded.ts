@@ -37,10 +37,12 @@ async function strandedVolumes(connection: Connection, node: Node, after: NodeSp
   if (held.length === 0) return [];
   const name = nodeNameOrId(node);
   if (isNew && after.availability === Availability.DRAIN) {
-    return [
-      ...volumeLines(held, name, "will stop and wait for the node"),
+    return volumeLines(
+      held,
+      name,
+      (users, volume) => `${users} will stop until node ${name} is active again, because ${volume} is on that node`,
       `a drain alone does not move volumes; to move the volumes to other nodes, run "tsctl node update --availability drain --move-volumes ${name}"; to run the tasks on this node again instead, run "tsctl node update --availability active ${name}"`,
-    ];
+    );
   }
   const move = (volumes: readonly PinnedVolume[]) => `"tsctl volume move ${argumentFor(volumes)} --to NODE"`;
   const services = labels[0] === labels[1] ? [] : await listServices(connection);
@@ -49,20 +51,22 @@ async function strandedVolumes(connection: Connection, node: Node, after: NodeSp
     .map((volume) => ({ ...volume, services: volume.services.filter((service) => unfit.has(service)) }))
     .filter((volume) => volume.services.length > 0);
   if (stranded.length > 0) {
-    return [
-      ...volumeLines(
-        stranded,
-        name,
-        "will stop and wait, because the node's labels no longer meet the placement constraints",
-      ),
-      `no other node can run ${servicesText([...new Set(stranded.flatMap((volume) => volume.services))])}, because the data is on node ${name}; to use node ${name} again, restore the node's labels or change the service's constraints; to move the volume to another node instead, run ${move(stranded)}`,
-    ];
+    return volumeLines(
+      stranded,
+      name,
+      (users, volume) =>
+        `${users} will stop, because node ${name} no longer meets the placement constraints, and no other node can be used while ${volume} is on ${name}`,
+      `to use node ${name} again, restore the node's labels or change the service's constraints; to move the volume to another node instead, run ${move(stranded)}`,
+    );
   }
   if (!isNew || after.availability !== Availability.PAUSE) return [];
-  return [
-    ...volumeLines(held, name, "cannot be restarted or updated while the node is paused"),
-    `a paused node starts no new tasks, and a service can run only on the node that has its volume; to resume the node, run "tsctl node update --availability active ${name}"; to move a volume to another node instead, run ${move(held)}`,
-  ];
+  return volumeLines(
+    held,
+    name,
+    (users, volume) =>
+      `${users} cannot be restarted or updated while node ${name} is paused, because ${volume} is on that node`,
+    `to resume the node, run "tsctl node update --availability active ${name}"; to move a volume to another node instead, run ${move(held)}`,
+  );
 }
 
 /** Returns the warnings about the removal of a node. */
@@ -73,16 +77,13 @@ export async function strandedByRemoval(connection: Connection, node: Node): Pro
   const lines = volumeLines(
     held,
     name,
-    `will not start on another node, because the data stays on node ${name} when that node is removed`,
+    (users, volume) => `removing node ${name} leaves ${volume} behind, so ${users} will not start on another node`,
+    `to keep the data, use "tsctl volume move ${argumentFor(held)} --to NODE", which works only while the node is up and in the cluster; to give up the data and start with an empty volume, run "tsctl volume release ${argumentFor(held)}"`,
   );
   if (held.length > 0) {
-    const volume = argumentFor(held);
     const backups = (await findBackups(connection))?.restorable?.volumes ?? [];
     const saved = backups.filter((backup) => held.some((one) => one.name === backup.volume));
     lines.push(...restoreLines(saved));
-    lines.push(
-      `removing a node does not move its volumes; to keep the data, use "tsctl volume move ${volume} --to NODE", which works only while the node is up and in the cluster; to give up the data and start with an empty volume, run "tsctl volume release ${volume}"`,
-    );
   }
   const writers = [...new Set([...held.flatMap(({ services }) => services), ...exclusive])];
   if (writers.length > 0) {
@@ -119,18 +120,23 @@ async function atMostOneServices(connection: Connection, node: Node): Promise<re
   return services.filter(({ id }) => live.some(({ serviceId }) => serviceId === id)).map(serviceName);
 }
 
-function volumeLines(volumes: readonly PinnedVolume[], node: string, effect: string): string[] {
-  const lines = volumes.slice(0, MAX_LINES).map(({ name, services }) => {
-    const users =
+/** Returns a warning for each volume. The advice is for all of them, and ends the last. */
+function volumeLines(
+  volumes: readonly PinnedVolume[],
+  node: string,
+  effect: (users: string, volume: string) => string,
+  advice: string,
+): string[] {
+  const lines = volumes
+    .slice(0, MAX_LINES)
+    .map(({ name, services }) =>
       services.length === 0
-        ? "no service uses the volume, and its data stays on that node"
-        : `${servicesText(services)} ${effect}`;
-    return `volume ${name} is on node ${node}: ${users}`;
-  });
+        ? `volume ${name}, which no service uses, stays on node ${node} with its data`
+        : effect(servicesText(services), `volume ${name}`),
+    );
   const more = volumes.length - MAX_LINES;
-  return more > 0
-    ? [...lines, `${more} more volumes are on node ${node}; see "tsctl volume ls --node ${node}"`]
-    : lines;
+  if (more > 0) lines.push(`${more} more volumes are on node ${node}; see "tsctl volume ls --node ${node}"`);
+  return lines.map((line, at) => (at === lines.length - 1 ? `${line}; ${advice}` : line));
 }
 
 /** Tells whether a node's labels meet a service's constraints on them, by the scheduler's rule: values are compared in any case. */

@@ -97,7 +97,7 @@ async function leftBehind(
     const local = bindsOf(service).filter((bind) => found?.includes(bind) ?? true);
     if (local.length === 0) continue;
     lines.push(
-      `service ${serviceName(service)} ${found ? "keeps" : "may keep"} data in ${sourcesText(local)} on node ${name}; on another node, the service starts without that data; once the service runs on ${name} again, ${remedy(service.spec, local)}`,
+      `service ${serviceName(service)} ${found ? "keeps" : "may keep"} data in ${sourcesText(local)} on node ${name}; on another node, the service starts without that data; the data stays on node ${name}; to use the data again, first bring the service back to that node; then ${remedy(service.spec, local)}`,
     );
   }
   const more = lines.length - MAX_LINES;

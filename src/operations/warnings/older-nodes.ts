@@ -16,9 +16,8 @@ export async function olderNodeWarnings(
   const older = nodes.filter(({ description }) => isTswarmAgent(description) && !hasFeature(description, "same-node"));
   if (older.length === 0) return [];
   // The leader tells the nodes about the preference.
-  const where = older.some(({ managerStatus }) => managerStatus?.leader)
-    ? "on any node until the leader is upgraded"
-    : "there";
+  const leader = older.filter(({ managerStatus }) => managerStatus?.leader);
+  const where = leader.length > 0 ? `on any node until ${hostnamesText(leader)}, the leader, is upgraded` : "there";
   return [
     `tswarm on ${hostnamesText(older)} is too old for the label ${PREFER_LABEL}, so the label has no effect ${where}; to upgrade the nodes, run "tsctl upgrade"`,
   ];

@@ -157,7 +157,7 @@ test("a broken stream is an error, but with --follow it resumes where it stopped
   manager.answers = [sending(LINES.slice(0, 1), broken)];
   const once = await tsctl(manager, "service", "logs", "--raw", "web");
   t.is(once.status, 1);
-  t.is(once.stderr, "tsctl: the leader has changed\n");
+  t.regex(once.stderr, /^tsctl: the command was interrupted, because the cluster's leader has changed\n {2}If .*\n$/);
 
   manager.subscribed.length = 0;
   manager.answers = [

@@ -154,7 +154,7 @@ export function mountRows({ folder, tag, engine }: Setting): readonly Row[] {
         { type: "cluster", source: "group:a", target: "/a" },
         { Type: "cluster", Source: "group:a", Target: "/a" },
       ),
-      refused: /cluster volumes are not available|"cluster" is not one of/,
+      refused: /cluster volumes \(CSI\) are not supported|"cluster" is not one of/,
     },
   ];
 }

@@ -27,7 +27,8 @@ test("a rollback whose task would wait for its volume is refused, and is not adv
   await cluster.pass(1000);
   await run(deploy(file("bad", "2"), "", VOLUMES), 1);
   await run("node update --availability pause host1");
-  const wait = /service shop_db: a new task would wait: volume shop_data is on node host1, which is paused/;
+  const wait =
+    /service shop_db: a new task cannot start yet, because volume shop_data is on node host1, which is paused/;
   t.regex((await run(deploy(file("1", "1"), "--strict", VOLUMES), 1)).stderr, wait);
   for (const flags of ["", "--detach", "--dry-run"]) {
     const { stdout, stderr } = await run(`${ROLLBACK} ${flags}`, 1);

@@ -43,7 +43,7 @@ const INVALID: readonly (readonly [Partial<IngressSettings>, RegExp])[] = [
   [{ acmeRoots: "hello" }, /contain no certificate/],
   [{ acmeRoots: "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----" }, /^certificate 1 .* is damaged/],
   [{ acmeRoots: "x".repeat(70_000) }, /more than 64 KiB/],
-  [{ trustedProxies: ["lb.example.com"] }, /is not an address, or a prefix/],
+  [{ trustedProxies: ["lb.example.com"] }, /must be an IP address or a subnet .*, not "lb.example.com"/],
   [{ trustedProxies: ["10.0.0.0/33"] }, /is not an address/],
   [{ trustedProxies: ["fe80::1%eth0"] }, /is not an address/],
   [{ trustedProxies: ["10.0.0.1\nacl x"] }, /is not an address/],

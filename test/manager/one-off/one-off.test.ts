@@ -156,7 +156,7 @@ test("exec --image says in one line why there can be no toolbox, and leaves none
   const exec = (line: string) => execute(["-s", cluster.socket, "exec", ...line.split(" ")]);
   t.like(await exec("--image box web"), {
     status: 1,
-    stderr: `tsctl: cannot start a toolbox in web.1: node host1 runs Docker or an older tswarm without toolboxes: see "tsctl upgrade --help"\n`,
+    stderr: `tsctl: cannot start a toolbox in web.1: node host1 does not support toolboxes, because it is a Docker Swarm node or has an older tswarm; to learn how to upgrade, run "tsctl upgrade --help"\n`,
   });
   await cluster.untilRunning((await cluster.createService(processService("script", 1))).id, 1);
   t.regex(

@@ -122,7 +122,7 @@ const WARNINGS: readonly (readonly [string, Prepare, service: string, SpecDraft,
     "new",
     { volumes: ["other"] },
     [
-      /^node c did not report whether it has volume other, so any data that the volume has there is not used; the service will start with a new, empty volume$/,
+      /^node c did not report whether it has volume other, so the service will start with a new, empty volume; if .* stays there unused; .*"tsctl volume pin --help"$/,
     ],
   ],
 ];

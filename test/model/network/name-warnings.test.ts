@@ -15,7 +15,7 @@ function spec(list: string, flags: object = {}): ServiceSpec {
 
 for (const [list, flags, warning] of [
   ["a.example", {}, /^$/],
-  ["a.example", { capAdd: ["NET_ADMIN"] }, /allow no connections, because the service has NET_ADMIN/],
+  ["a.example", { capAdd: ["NET_ADMIN"] }, /will be blocked, because the service has NET_ADMIN/],
   ["a.example", { capAdd: ["ALL"] }, /NET_ADMIN/],
   ["public,host-gateway", { capAdd: ["NET_ADMIN"], dns: ["127.0.0.1"] }, /^$/],
   ["a.example", { dns: ["127.0.0.1", "::1"] }, /on the task's loopback; [^\n]*$/],

@@ -22,7 +22,9 @@ function checkMount(mount: Mount): void {
   const { type, source, target, volumeOptions } = mount;
   const refuse = (reason: string) => invalidArgument(`ContainerSpec: ${reason}`);
   if (type === MountType.CLUSTER) {
-    throw unimplemented("cluster volumes are not available in this version of tswarm");
+    throw unimplemented(
+      "cluster volumes (CSI) are not supported by tswarm; use a local volume, or one with a volume driver",
+    );
   }
   if (type === MountType.NPIPE) {
     throw unimplemented(

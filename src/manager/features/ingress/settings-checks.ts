@@ -189,7 +189,8 @@ function checkedSender(text: string): string {
 
 function checkedPrefix(what: string, text: string): string {
   const range = /^[0-9a-f.:/]{1,50}$/i.test(text) ? rangeOf(text) : undefined;
-  if (!range) throw invalidArgument(`${what} ${quoted(text)} is not an address, or a prefix such as 10.1.0.0/16`);
+  if (!range)
+    throw invalidArgument(`${what} must be an IP address or a subnet such as 10.1.0.0/16, not ${quoted(text)}`);
   if (range.first !== parseAddress(text)?.value) {
     throw invalidArgument(
       `${what} ${text} is not the first address of its subnet; write the address without a prefix length, or write ${formatRange(range)}`,

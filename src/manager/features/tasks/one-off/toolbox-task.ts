@@ -64,8 +64,9 @@ function checkTarget(read: StoreReader, target: Task): ContainerSpec {
   const node = read.get("node", target.nodeId);
   // An older agent would run the image in namespaces of its own.
   if (hasFeature(node?.description, "toolboxes")) return container;
-  const what = "Docker or an older tswarm without toolboxes";
-  throw failedPrecondition(`node ${hostnameOf(node)} runs ${what}: see "tsctl upgrade --help"`);
+  throw failedPrecondition(
+    `node ${hostnameOf(node)} does not support toolboxes, because it is a Docker Swarm node or has an older tswarm; to learn how to upgrade, run "tsctl upgrade --help"`,
+  );
 }
 
 /** As for a pre-start step, the service's credentials are used for an image from the same registry. */
