@@ -49,5 +49,5 @@ test("messages without stream data fall back to the generated codec", (t) => {
     TaskAccessService.exec.requestDeserialize(twice),
     "fields that follow each other",
   );
-  t.throws(() => requestDeserialize(Buffer.from([0x1a, 5, 1])), undefined, "cut short");
+  t.throws(() => requestDeserialize(Buffer.from([0x1a, 5, 1])), { instanceOf: RangeError }, "cut short");
 });

@@ -79,7 +79,7 @@ test("what the workers have that is newer than the backup survives a restore, an
     await cluster.until("all four are held", async () => new Set(await held()).size === 4);
     t.deepEqual([...new Set(await held())].sort(), ["blog", folder.volume, "orders", "site"]);
     t.notRegex(await tsctl("why --format json"), /volume rm|removed/);
-    await t.throwsAsync(tsctl(`volume backup ${folder.volume}`));
+    await t.throwsAsync(tsctl(`volume backup ${folder.volume}`), { message: /newer copy/ });
     t.deepEqual({ starts: starts(), containers: containers() }, before, "nothing has stopped or started");
 
     await followWhy();

@@ -202,7 +202,9 @@ test("a manager with --while-exists follows its log level, and exits when that f
   child.stderr!.on("data", (text) => (logged += text));
   writeFileSync(logLevelFile(join(dir, "state")), "debug\n");
   await until("a failed call is logged", async () => {
-    await t.throwsAsync(callUnary(client, ControlService.getTask, { taskId: "x" }, { timeoutMs: 10_000 }));
+    await t.throwsAsync(callUnary(client, ControlService.getTask, { taskId: "x" }, { timeoutMs: 10_000 }), {
+      message: /NOT_FOUND/,
+    });
     return /^debug: RPC \S+GetTask failed: NOT_FOUND/m.test(logged);
   });
   rmSync(file);

@@ -92,7 +92,7 @@ kernelTest("scope networks: a network that nobody wants goes", { needs: ["vxlan"
   const scope = { entries: ["network1"], sandboxes: ["task0"] };
   t.deepEqual(host.reconcile(less, { scope }).drift, []);
   t.deepEqual(host.drift(less), []);
-  t.throws(() => run("ip", "-n", places[1]!, "link"));
+  t.throws(() => run("ip", "-n", places[1]!, "link"), { message: /Cannot open network namespace/ });
 });
 
 kernelTest(

@@ -127,7 +127,8 @@ test.serial("a task whose unit is restarted fails, and only the cluster starts a
   await startTasks(bed);
   // Without an agent, nothing but the unit itself can refuse.
   await bed.run("systemctl stop tswarmd");
-  for (const service of ["vault", "once"]) await t.throwsAsync(bed.run(`systemctl restart ${unitOf(service)}`));
+  for (const service of ["vault", "once"])
+    await t.throwsAsync(bed.run(`systemctl restart ${unitOf(service)}`), { code: 1 });
   await bed.until(`[ $(journalctl | grep -c '${REFUSAL}') = 2 ]`);
   await bed.run("systemctl start tswarmd");
   await checkFailed(t, bed, "vault", 2);
@@ -135,7 +136,7 @@ test.serial("a task whose unit is restarted fails, and only the cluster starts a
 
   await bed.run(`${CREATE} --name watched --restart-condition none -- sh /bed/worker watched`);
   await bed.until("tsctl service ps watched | grep 'Running *Running'");
-  await t.throwsAsync(bed.run(`systemctl restart ${unitOf("watched")}`));
+  await t.throwsAsync(bed.run(`systemctl restart ${unitOf("watched")}`), { code: 1 });
   await checkFailed(t, bed, "watched", 1);
 });
 
@@ -155,7 +156,7 @@ test.serial("an upgrade protects the units of an earlier release, and ends what 
   await checkFailed(t, bed, "vault", 2);
   await bed.until(`[ -z "$(${OLD_PROXY_FILES})" ]`);
   await bed.run("tsctl service ps once | grep 'Complete *Running'; systemctl stop tswarmd");
-  await t.throwsAsync(bed.run(`systemctl restart ${unitOf("once")}`));
+  await t.throwsAsync(bed.run(`systemctl restart ${unitOf("once")}`), { code: 1 });
   await bed.run("systemctl start tswarmd");
   await checkFailed(t, bed, "once", 1);
 });

@@ -1,4 +1,5 @@
 /** Runs a leader whose sentences about nodes, routes, images and moves are nonsense. The real readers need none. */
+import { status } from "@grpc/grpc-js";
 import test from "ava";
 import { ClusterImage } from "../../src/api/generated/tswarm/v1/cluster_images.js";
 import { UnmetRoute } from "../../src/api/generated/tswarm/v1/ingress.js";
@@ -62,7 +63,7 @@ test("a clone, a broken path and a restart are told apart in a node's status", a
   const arrive = (address: string) => link.arrive({ nodeId: "n", description: undefined, address, instance: address });
   await arrive("10.0.0.1");
   registrar.setBrokenPaths(new Map([["n", [{ text: code.pathNote("n", ["m"], "ESP"), packets: "ESP" }]]]));
-  await t.throwsAsync(arrive("10.0.0.2"));
+  await t.throwsAsync(arrive("10.0.0.2"), { code: status.FAILED_PRECONDITION });
   await new Promise(setImmediate);
   const nodes = [store.view((read) => read.get("node", "n")!)];
   t.like(findProblems(snapshotOf({ nodes }), NOW_MS), [{ kind: "node-path" }, { kind: "node-clone" }]);

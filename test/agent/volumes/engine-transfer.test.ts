@@ -1,6 +1,8 @@
 /** Tests transfers from and to real Docker Engines, which cannot rename volumes. */
+
 import { readdirSync, readFileSync, renameSync } from "node:fs";
 import { join } from "node:path";
+import { status } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
 import { MOVED_IN_LABEL, MOVED_OUT_LABEL, stagingName } from "../../../src/agent/volumes/transfer/move-marks.js";
 import { Mount, Mount_Type as MountType } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
@@ -138,7 +140,7 @@ test.serial("a staged copy that somebody has pruned is not committed", async (t)
   const staging = stagingName({ moveId: move.id, volume: move.name });
   engines[1]!.docker("rm", "--force", engines[1]!.docker("ps", "--quiet", "--filter", `volume=${staging}`).trim());
   engines[1]!.docker("volume", "rm", staging);
-  await t.throwsAsync(move.commit());
+  await t.throwsAsync(move.commit(), { code: status.FAILED_PRECONDITION });
   t.deepEqual(await move.target.namesLike(move.name), []);
 });
 

@@ -152,7 +152,9 @@ test("a stranger's certificate with the name of a node is not held against that 
   const { id, rootCa } = leader.cluster!;
   const stranger = new Authority(id).certificate(WORKER, NodeRole.WORKER);
   const identity = new TlsIdentity({ ...stranger, rootPem: rootCa!.caCert.toString() });
-  await t.throwsAsync(new FakeAgent(leader.address, WORKER, "worker", identity.channelCredentials()).start());
+  await t.throwsAsync(new FakeAgent(leader.address, WORKER, "worker", identity.channelCredentials()).start(), {
+    message: /UNAVAILABLE/,
+  });
   const refusal = leader.logged.find((line) => line.includes("verification failed"));
   t.notRegex(refusal ?? WORKER, new RegExp(WORKER));
 });

@@ -117,7 +117,7 @@ test("a broken path is written once, outlasts a new session and a clone, and is 
   await pass(30, H3_CUT_OFF);
   t.deepEqual(IDS.map(statusOf), ["READY", "READY", `READY ${NOTE}`]);
   t.is(store.version, before + 1);
-  await t.throwsAsync(arrive("10.0.0.9"));
+  await t.throwsAsync(arrive("10.0.0.9"), { message: /clone/ });
   await pass(1, H3_CUT_OFF);
   t.regex(statusOf("h3"), new RegExp(`^READY a machine at 10.0.0.9 .*; ${NOTE}$`));
   await arrive("10.0.0.1");

@@ -102,14 +102,14 @@ test("an unusable certificate, key or root is rejected, and the current identity
   t.like(identity.subject, { nodeId: WORKER, organizationalUnit: "swarm-worker", organization: CLUSTER });
   identity.onChange(() => t.fail());
   const other = authority.certificate(WORKER, NodeRole.WORKER);
-  for (const broken of [
-    { ...first, keyPem: other.keyPem },
-    { ...first, certificatePem: "no certificate" },
-    { ...first, keyPem: "" },
-    { ...first, rootPem: "" },
-    { ...first, rootPem: first.certificatePem },
-  ]) {
-    t.throws(() => identity.replace(broken));
+  for (const [broken, message] of [
+    [{ keyPem: other.keyPem }, /key does not match/],
+    [{ certificatePem: "no certificate" }, /PEM routines/],
+    [{ keyPem: "" }, /DECODER routines/],
+    [{ rootPem: "" }, /PEM routines/],
+    [{ rootPem: first.certificatePem }, /not a root CA/],
+  ] as const) {
+    t.throws(() => identity.replace({ ...first, ...broken }), { message });
     t.is(identity.current, first);
   }
   t.throws(() => new TlsIdentity({ ...first, keyPem: other.keyPem }), { message: /key does not match/ });

@@ -202,7 +202,7 @@ test("a sender that disagrees about the header is named, on both ports and in bo
   await fail("https://tls.test", { port: http }, "unreadable-request");
   t.is(await observeLastHeader(proxy.options.folder), undefined, "TLS on the port of HTTP");
   // This connection is closed after its handshake, and is no malformed request.
-  await t.throwsAsync(send(proxy, "https://tls.test", { servername: "" }));
+  await t.throwsAsync(send(proxy, "https://tls.test", { servername: "" }), { message: /hang up|ECONNRESET|EPIPE/ });
 
   await proxy.apply({ ...setup, senders: [BALANCER] });
   for (const url of ["http://shop.test", "https://tls.test"]) {

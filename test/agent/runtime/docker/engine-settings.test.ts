@@ -199,7 +199,10 @@ check("a default runtime that is a shim is refused, also to containers of people
   proxy.info = { DefaultRuntime: "io.containerd.kata.v2" };
   await untilProblem(agent(t, { socketPath: proxy.socket }), /io\.containerd\.kata\.v2 is a containerd shim/);
   const log = join(bed.folder, "log.json");
-  t.throws(() => execFileSync(join(bed.folder, "runtime/next"), ["--log", log, "create", "id"]));
+  t.like(
+    t.throws(() => execFileSync(join(bed.folder, "runtime/next"), ["--log", log, "create", "id"])),
+    { status: 1 },
+  );
   t.regex(JSON.parse(readFileSync(log, "utf8")).msg, /is a containerd shim/);
 });
 
