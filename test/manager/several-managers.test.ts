@@ -222,6 +222,23 @@ test("a manager cannot leave when that would lose the quorum, leader or not", as
   t.is(leader.manager.raft!.members().length, 3);
 });
 
+test("a manager is not demoted when that would lose the quorum, but the one that is away is", async (t) => {
+  const group = await ManagerGroup.start(t, 3);
+  const leader = await group.leader();
+  const [one, two] = await group.followers();
+  const raft = leader.manager.raft!;
+  await two!.stop();
+  await group.until("it is missed", () => raft.status().members.some(({ isReachable }) => !isReachable));
+  const demote = (host: ManagerHost) =>
+    group.updateNode(leader, host.nodeId, (spec) => ({ ...spec, desiredRole: NodeRole.WORKER }));
+  for (const host of [one!, leader]) {
+    await t.throwsAsync(demote(host), { code: status.FAILED_PRECONDITION, message: /quorum/ });
+    t.is(leader.node(host.nodeId)?.spec?.desiredRole, NodeRole.MANAGER);
+  }
+  await demote(two!);
+  await group.until("two members are left", () => raft.members().length === 2);
+});
+
 test("without a quorum: reads go on, changes say in one line what to do, and all is well once a manager is back", async (t) => {
   const group = await ManagerGroup.start(t, 3);
   const [one, two] = await group.followers();

@@ -62,6 +62,21 @@ test("invalid cluster settings are refused, and valid ones apply", async (t) => 
       /^minimum certificate expiry time is: 1h0m0s$/,
     ],
     [
+      "certificates of centuries",
+      () => update({ caConfig: CAConfig.fromPartial({ nodeCertExpiry: { seconds: 101 * 366 * 86_400 } }) }),
+      INVALID_ARGUMENT,
+      /100 years/,
+    ],
+    [
+      "an external CA whose root is no certificate",
+      () =>
+        update({
+          caConfig: CAConfig.fromPartial({ externalCas: [{ url: "https://ca.test", caCert: Buffer.from("x") }] }),
+        }),
+      INVALID_ARGUMENT,
+      /root certificate/,
+    ],
+    [
       "a key without a certificate",
       () => update({ caConfig: CAConfig.fromPartial({ signingCaKey: Buffer.from("x") }) }),
       INVALID_ARGUMENT,

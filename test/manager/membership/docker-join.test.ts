@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import { status } from "@grpc/grpc-js";
 import test from "ava";
-import { RaftMembershipService } from "../../../src/api/generated/docker/swarmkit/v1/raft.js";
+import { LeaveRequest, RaftMembershipService } from "../../../src/api/generated/docker/swarmkit/v1/raft.js";
 import { NodeRole } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { writeStatuses } from "../../../src/manager/membership/manager-status-reconciler.js";
 import { containerOf } from "../../../src/model/workload.js";
@@ -68,4 +68,18 @@ test("a demoted node cannot join Raft with the manager's certificate that it sti
     code: status.PERMISSION_DENIED,
   });
   t.is(raft!.members().length, 1);
+});
+
+test("the last manager is not taken out of Raft", async (t) => {
+  const { store, raft, remotePort } = (await TestCluster.start(t, 0)).manager;
+  const credentials = agentIdentity(store, nodeId(1), NodeRole.MANAGER).channelCredentials();
+  const client = openChannel(grpcTarget(`127.0.0.1:${remotePort}`), credentials, true);
+  t.teardown(() => client.close());
+  const request = LeaveRequest.fromPartial({ node: { nodeId: nodeId(1) } });
+  await t.throwsAsync(callUnary(client, RaftMembershipService.leave, request, { timeoutMs: 60_000 }), {
+    code: status.FAILED_PRECONDITION,
+    message: /last manager/,
+  });
+  t.is(raft!.members().length, 1);
+  t.is(store.view((read) => read.get("node", nodeId(1)))?.spec?.desiredRole, NodeRole.MANAGER);
 });

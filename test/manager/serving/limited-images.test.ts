@@ -1,5 +1,6 @@
 /** Tests which images a limited certificate may run and push. */
 
+import { status } from "@grpc/grpc-js";
 import test from "ava";
 import { Node, Service } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { ServiceSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
@@ -53,10 +54,10 @@ const NAMES = [
 const NODES = [Node.fromPartial({ description: { engine: { labels: { [CREDENTIAL_HELPERS_LABEL]: "cloud.test" } } } })];
 const EARLIER = [spec("bank_web", `${IN}/old:1@${digest(3)}`, step(`${IN}/old-step:1`))];
 
-function scope(limit: ClientLimit = { kind: "stack", names: ["shop"] }): Scope {
+function scope(limit: ClientLimit = { kind: "stack", names: ["shop"] }, services = SERVICES): Scope {
   const read = {
-    get: (_: string, id: string) => SERVICES.find((one) => one.id === id),
-    all: (kind: string) => (kind === "node" ? NODES : SERVICES),
+    get: (_: string, id: string) => services.find((one) => one.id === id),
+    all: (kind: string) => (kind === "node" ? NODES : services),
   };
   const earlierSpecs = (_: StoreReader, { id }: Service) => (id === "bank_web" ? EARLIER : []);
   return new Scope(limit, read as unknown as StoreReader, [{ imageNames: () => NAMES, earlierSpecs }]);
@@ -148,4 +149,14 @@ test("a limited certificate may restore the previous version, but no older revis
       ?.index;
   };
   t.deepEqual([5, 4].map(passedOn), [5, undefined]);
+});
+
+test("a limited certificate cannot push the image of its own service if that has access to its host", (t) => {
+  const mounts = [{ type: MountType.BIND, source: "/srv", target: "/srv" }];
+  const runtime = { $case: "container", value: { image: `${IN}/shop_proxy:1`, mounts } } as const;
+  const proxy = Service.fromPartial({ id: "shop_proxy", spec: { ...spec("shop_proxy", ""), task: { runtime } } });
+  const push = (name: string) => () => scope(undefined, [...SERVICES, proxy]).checkImageName(`${IN}/${name}`);
+  for (const name of ["shop_proxy:1", "shop_proxy:next"])
+    t.throws(push(name), { code: status.PERMISSION_DENIED, message: /bind mounts/ });
+  t.notThrows(push("shop_web:2"));
 });

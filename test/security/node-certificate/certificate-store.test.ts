@@ -344,6 +344,23 @@ for (const { name, change, before, after } of CRASHES) {
   });
 }
 
+test("a pending change of another version, or without its key, neither removes nor replaces the certificate", async (t) => {
+  for (const pending of [
+    { version: 2, none: true },
+    { version: 2, ...second },
+    { version: 1, ...second, keyPem: undefined },
+  ]) {
+    const folder = await emptyFolder(t);
+    await CertificateStore.at(folder).save(first);
+    const file = join(folder, "swarm-node.next");
+    await writeFile(file, JSON.stringify(pending));
+    const error = await t.throwsAsync(CertificateStore.at(folder).load(), { instanceOf: CertificateFilesError });
+    t.is(error.fault, "damaged");
+    await rm(file);
+    t.deepEqual(await CertificateStore.at(folder).load(), first);
+  }
+});
+
 test("a read-only lookup sees a committed pending change and modifies nothing", async (t) => {
   const folder = await emptyFolder(t);
   await CertificateStore.at(folder).save(first);
