@@ -10,9 +10,12 @@ import { PINS } from "../../src/manager/features/storage/volumes/records.js";
 import { isOnNode } from "../../src/manager/task-rules/task-life.js";
 import { EXISTING_VOLUMES_LABEL } from "../../src/model/labels/task-label.js";
 import { OVERRIDES_LABEL } from "../../src/model/stacks/compose-meaning.js";
+import { PATHS_LABEL, REPLICA_VOLUMES_LABEL } from "../../src/model/stacks/project-volumes.js";
 import { oneLine } from "../../src/model/text/message-parts.js";
 import { mountsOf } from "../../src/model/workload.js";
+import { ClientError } from "../../src/operations/failure.js";
 import { findPathsConfig, labelIn, pathsIn, writeLabel, writePaths } from "../../src/stacks/project/paths-record.js";
+import { earlierMounts, rememberMounts } from "../../src/stacks/project/replica-record.js";
 import { expectStatus } from "../cli/run.js";
 import { serveVolumes } from "../cli/serve-volumes.js";
 import { WITHOUT_HEARTBEATS } from "../manager/manager-group.js";
@@ -37,6 +40,25 @@ test("writers of the config keep each other's labels, and only other paths are a
   await writeLabel(connection, "shop", "b", () => undefined);
   const config = await read();
   t.deepEqual([labelIn(config, "a"), labelIn(config, "b"), pathsIn(config)], ["xx", undefined, pathsOf("./data")]);
+});
+
+test("a damaged record of where the data is counts as an error, not as empty, and is not overwritten", async (t) => {
+  const connection = (await TestCluster.start(t, 0)).connect(t);
+  const labels = [PATHS_LABEL, REPLICA_VOLUMES_LABEL];
+  const damaged = { instanceOf: ClientError, message: /damaged/ };
+  for (const text of ["[{", "{}"]) {
+    for (const label of labels) await writeLabel(connection, "shop", label, () => text);
+    const config = await findPathsConfig(connection, "shop");
+    t.throws(() => pathsIn(config), damaged);
+    t.throws(() => earlierMounts(config, []), damaged);
+    await t.throwsAsync(writePaths(connection, "shop", config, { paths: [] }), damaged);
+    await rememberMounts(connection, "shop", []);
+    const after = await findPathsConfig(connection, "shop");
+    t.deepEqual(
+      labels.map((label) => labelIn(after, label)),
+      [text, text],
+    );
+  }
 });
 
 async function start(t: ExecutionContext, db: object, stack = "shop") {

@@ -1,4 +1,5 @@
 /** Tests a node's steps of a restore, with the real restic and volumes in the node's folder. */
+
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -7,6 +8,7 @@ import { Restic } from "../../../src/agent/backups/restic.js";
 import { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { Mount_Type as MountType, TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { Repository } from "../../../src/api/generated/tswarm/v1/restic.js";
+import { draft } from "../volumes/compliance.js";
 import { BedNode, describeTree, shell } from "../volumes/transfer-bed.js";
 import { BedRestore, survivesCrash } from "./restore-bed.js";
 
@@ -77,7 +79,7 @@ test.serial("a backup that does not fit, or is damaged, leaves the volume as it 
     await restore.withOldCopy();
     await restore.step(BEGIN);
     await t.throwsAsync(restore.step(fill({ bytes })), { message });
-    await t.throwsAsync(restore.switch());
+    await t.throwsAsync(restore.switch(), { message: /cannot continue/ });
     await restore.step(DISCARD);
     t.deepEqual(await restore.files(), { "": "old" });
   }
@@ -92,6 +94,16 @@ test("the copies are not switched under a task", async (t) => {
   await t.throwsAsync(perform(), { message: /is still used by/ });
   t.is((await restore.files())[""], "old");
   await restore.use();
+});
+
+test("the old copy does not take the place of a volume that has its name", async (t) => {
+  const restore = bed(t);
+  const perform = await restore.staged();
+  const { mountpoint } = await restore.node.volumes.create(draft(restore.oldCopyName));
+  shell(mountpoint, "echo other >kept");
+  await t.throwsAsync(perform(), { message: /\.before already exists/ });
+  await restore.step(DISCARD);
+  t.deepEqual(await restore.files(), { "": "old", ".before": "kept" });
 });
 
 for (const [what, isUsed, files] of [

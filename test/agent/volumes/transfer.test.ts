@@ -1,9 +1,11 @@
 /** Tests transfers between two nodes that keep volumes in their own folders, with the real rsync and real TLS. */
+
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { connect } from "node:net";
 import { basename, join } from "node:path";
+import { status } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
 import { until } from "../../../scripts/fabric/poll.js";
 import { transfersFolder } from "../../../src/agent/volumes/transfer/transfer-context.js";
@@ -251,6 +253,32 @@ test("discard removes a committed copy, also after a restart, and never a volume
   await t.throwsAsync(other.commit(), { message: /already exists on this node/ });
   await other.discard();
   t.deepEqual(await target.namesLike(other.name), [other.name]);
+});
+
+test("the old copy does not take the place of a volume that has its name", async (t) => {
+  const move = await newMove(t);
+  await move.begin();
+  await move.complete();
+  const { mountpoint } = await move.source.volumes.create(draft(move.oldCopyName));
+  shell(mountpoint, "echo other >table");
+  await t.throwsAsync(move.retire(), { code: status.FAILED_PRECONDITION, message: /\.moved already exists/ });
+  t.deepEqual(
+    [move.data, mountpoint].map((folder) => shell(folder, "cat table")),
+    ["rows\n", "other\n"],
+  );
+});
+
+test("a node with --no-host-access neither sends nor receives a volume, but cleans up after an earlier move", async (t) => {
+  const move = await newMove(t);
+  const { source, target, name } = move;
+  await move.begin();
+  const refusal = { code: status.FAILED_PRECONDITION, message: /--no-host-access/ };
+  await target.restart({ noHostAccess: true });
+  await t.throwsAsync(move.begin(), refusal);
+  await source.restart({ noHostAccess: true });
+  await t.throwsAsync(move.step(source, { $case: "inspect", value: {} }), refusal);
+  await move.discard();
+  t.deepEqual([await source.namesLike(name), await target.namesLike(name)], [[name], []]);
 });
 
 test("finish removes a copy that is only staged, and leaves the volume that the target has got meanwhile", async (t) => {

@@ -1,12 +1,15 @@
 /** Tests the leader's side of restores: the choice of a node, consent, the order of steps, failures and changes of leader. */
+
 import { status } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
 import { BackupRun } from "../../../src/api/generated/tswarm/v1/backups.js";
 import { Consistency } from "../../../src/api/generated/tswarm/v1/restic.js";
 import { VolumeRestore_Phase as Phase, StartRestoreRequest } from "../../../src/api/generated/tswarm/v1/restores.js";
+import { VolumePin } from "../../../src/api/generated/tswarm/v1/volume_pins.js";
 import { backupOverview } from "../../../src/manager/features/storage/backups/overview.js";
 import { recordOf } from "../../../src/manager/features/storage/backups/records.js";
 import { checkAfter } from "../../../src/manager/features/storage/backups/repository-checks.js";
+import { PINS } from "../../../src/manager/features/storage/volumes/records.js";
 import { unreadableBackupText } from "../../../src/model/backups/fault-texts.js";
 import { backupState } from "../../../src/model/backups/health.js";
 import { FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
@@ -168,6 +171,28 @@ test("a retirement restores nothing over a node that is back, or over a volume t
   await restores.start(request);
   await t.throwsAsync(restores.ask(request), { message: /no longer pinned to node a/ });
   t.deepEqual(restores.copies(), ["a data old", "b data saved"]);
+});
+
+test("a retirement restores no backup while another node has a newer copy", async (t) => {
+  const restores = await Restores.of(t, {});
+  const { world } = restores;
+  await world.setNode("a", "down");
+  world.put("c", "data", { rows: ["newer"] });
+  await world.store.update((tx) => {
+    const { recoveryDoubt } = VolumePin.fromPartial({ recoveryDoubt: { nodeId: "c" } });
+    PINS.put(tx, { ...PINS.get(tx, "data")!, recoveryDoubt });
+  });
+  await t.throwsAsync(restores.start({ retiredNodeId: "a" }), {
+    code: status.FAILED_PRECONDITION,
+    message: /tsctl volume pin data --node c/,
+  });
+  t.deepEqual(restores.copies(), ["a data old", "c data newer"]);
+});
+
+test("a restore into a new volume does not take the name of the original", async (t) => {
+  const restores = await Restores.of(t, {});
+  await t.throwsAsync(restores.start({ newName: "data" }), { code: status.INVALID_ARGUMENT, message: /--as/ });
+  t.deepEqual(restores.copies(), ["a data old"]);
 });
 
 test("a holder that goes down meanwhile fails the restore, since nobody has said that it is off", async (t) => {

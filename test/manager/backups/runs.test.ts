@@ -1,5 +1,8 @@
 /** Tests runs of backups on the leader: their steps, that the service is started again whatever fails, and changes of leader. */
+
+import { status } from "@grpc/grpc-js";
 import test from "ava";
+import type { SecretSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import {
   RestartPolicy_RestartCondition as Condition,
   UpdateConfig_FailureAction as FailureAction,
@@ -8,6 +11,7 @@ import {
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { BackupRun_Phase as Phase } from "../../../src/api/generated/tswarm/v1/backups.js";
 import { noteRestored } from "../../../src/manager/features/storage/backups/data-lineage.js";
+import { TARGETS } from "../../../src/manager/features/storage/backups/records.js";
 import { repositoryPassword } from "../../../src/model/backups/repository.js";
 import type { SpecDraft } from "../volumes/volume-world.js";
 import { BackupWorld, HOUR_MS, KEY, labelled, MINUTE_MS, stepName } from "./backup-world.js";
@@ -321,5 +325,38 @@ test("backups are listed by the volume's node, or else by the leader's", async (
   t.deepEqual(
     world.done.map((one) => `${stepName(one)} ${one.nodeId}`),
     ["list b", "end b", "list a", "end a"],
+  );
+});
+
+test("no copy of a released volume is backed up before the operator has chosen one", async (t) => {
+  const world = await BackupWorld.of(t);
+  await world.deploy("db", { replicas: 0 });
+  await world.volumes.volumes.pins.unpin("data");
+  await t.throwsAsync(world.start(), { code: status.FAILED_PRECONDITION, message: /tsctl volume pin data/ });
+  await world.volumes.volumes.pins.pin("data", "b");
+  t.is((await world.start())().phase, Phase.DONE);
+});
+
+test("a target is stored only with a plain secret as its key, which has not changed since the repository was opened", async (t) => {
+  const world = await BackupWorld.of(t, null);
+  const { store } = world.volumes;
+  const changeSecret = (name: string, change: Partial<SecretSpec>) =>
+    store.update((tx) => {
+      const secret = tx.get("secret", `${name}-id`)!;
+      tx.update("secret", { ...secret, spec: { ...secret.spec!, ...change } });
+    });
+  const put = (passwordSecret: string) => world.putTarget({ name: "second", repository: "/second", passwordSecret });
+  for (const name of ["template", "replaced"]) await world.addSecret(name, KEY);
+  await changeSecret("template", { templating: { name: "golang", options: {} } });
+  await t.throwsAsync(put(""), { code: status.INVALID_ARGUMENT, message: /--password-secret/ });
+  await t.throwsAsync(put("template"), { code: status.INVALID_ARGUMENT, message: /plain secret/ });
+  world.onStep = (request) => {
+    if (stepName(request) === "open") void changeSecret("replaced", { data: Buffer.from("x".repeat(32)) });
+    return true;
+  };
+  await t.throwsAsync(put("replaced"), { code: status.FAILED_PRECONDITION, message: /changed/ });
+  t.is(
+    store.view((read) => TARGETS.get(read, "second")),
+    undefined,
   );
 });

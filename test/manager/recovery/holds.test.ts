@@ -1,4 +1,5 @@
 /** Tests what a recovered cluster holds, given the reports of its nodes. The state has db and web on the worker a. */
+import { status } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
 import { Node, Service, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import {
@@ -12,7 +13,12 @@ import { VolumeMove, VolumePin } from "../../../src/api/generated/tswarm/v1/volu
 import { beginRecovery } from "../../../src/manager/features/cluster/recovery/begin.js";
 import { deploysAgain } from "../../../src/manager/features/cluster/recovery/decisions.js";
 import { digestOf } from "../../../src/manager/features/cluster/recovery/service-digest.js";
-import { decide, settle, takeReport } from "../../../src/manager/features/cluster/recovery/settle.js";
+import {
+  decide,
+  refuseNewerCopies,
+  settle,
+  takeReport,
+} from "../../../src/manager/features/cluster/recovery/settle.js";
 import { MOVES, PINS, pinnedTo } from "../../../src/manager/features/storage/volumes/records.js";
 import { isUnheard, recoveryOf } from "../../../src/manager/recovery-holds.js";
 import { addExtension } from "../../../src/manager/resource-records.js";
@@ -201,6 +207,17 @@ test("a release does not settle a newer copy, and a late report does not undo a 
     settle(tx);
   });
   t.is(held(), "");
+});
+
+test("the hold of a service cannot be ended while its volume has a newer copy elsewhere", async (t) => {
+  const { store, report } = await recovered(t);
+  const end = (name: string) => () => store.view((read) => refuseNewerCopies(read, [name]));
+  t.notThrows(end("db"));
+  await report("b", [later(DB)]);
+  t.throws(end("db"), { code: status.FAILED_PRECONDITION, message: /tsctl volume pin rows --node b/ });
+  t.notThrows(end("web"));
+  await store.update((tx) => PINS.put(tx, pinnedTo(PINS.get(tx, "rows")!, tx, "b")));
+  t.notThrows(end("db"));
 });
 
 test("a move that has ended since is forgotten, so that its clean-up removes no copy", async (t) => {

@@ -293,6 +293,35 @@ test("the target of a failed move loses its staged copy, also when it has become
   t.deepEqual([record().phase, [...world.disks.get("b")!.keys()]], [Phase.ABANDONED, ["data"]]);
 });
 
+for (const [what, steps, nodeId, holder] of [
+  ["the source of a move has yet to rename", STEPS, "a", "b"],
+  ["the target of a cancelled move has yet to discard", STEPS.slice(0, -1), "b", "a"],
+] as const) {
+  test(`a volume is not pinned to the copy that ${what}`, async (t) => {
+    const world = await withDatabase(t);
+    world.onStep = (request) => steps.includes(nameOf(request));
+    await move(world);
+    if (holder === "a") {
+      // The commit was done, and its answer lost.
+      world.put("b");
+      await world.volumes.pins.cancelMove({ name: "data" });
+    }
+    await t.throwsAsync(world.volumes.pins.pin("data", nodeId), {
+      code: status.FAILED_PRECONDITION,
+      message: /left over/,
+    });
+    t.is(world.pin()?.nodeId, holder);
+  });
+}
+
+test("no copy of a released volume is moved before the operator has chosen one", async (t) => {
+  const world = await withDatabase(t);
+  await world.deploy("db", { replicas: 0 });
+  await world.volumes.pins.unpin("data");
+  await t.throwsAsync(move(world), { code: status.FAILED_PRECONDITION, message: /tsctl volume pin data/ });
+  t.deepEqual([world.copies(), world.volumes.pins.listPins().moves], [["a"], []]);
+});
+
 test("a job that completes while a move stops it does not run again, even without a task history", async (t) => {
   const world = await withDatabase(t, { mode: { $case: "replicatedJob", value: { totalCompletions: 1 } } });
   const spec = { orchestration: { taskHistoryRetentionLimit: 0 } };

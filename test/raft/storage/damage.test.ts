@@ -125,6 +125,15 @@ test("a missing file is reported unless it was not needed", async (t) => {
   }
 });
 
+test("snapshots without any segment are not taken for an empty log, and stay on the disk", async (t) => {
+  const disk = await writtenLog();
+  for (const name of disk.names()) if (name.endsWith(".wal")) await disk.remove(name);
+  const before = disk.names();
+  const error = await t.throwsAsync(read(disk), { instanceOf: LogDamagedError });
+  t.regex(error.file, /\.snap$/);
+  t.deepEqual(disk.names(), before);
+});
+
 test("a truncated file is reported unless no data were lost", async (t) => {
   const { text } = await read(await writtenLog());
   for (const name of (await writtenLog()).names()) {

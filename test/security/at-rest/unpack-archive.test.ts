@@ -3,7 +3,7 @@ import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
-import { ArchiveWriter } from "../../../src/security/at-rest/sealed-archive.js";
+import { ArchiveError, ArchiveWriter } from "../../../src/security/at-rest/sealed-archive.js";
 import { unpackArchive } from "../../../src/security/at-rest/unpack-archive.js";
 import { temporaryDirectory } from "../../temporary-directory.js";
 
@@ -46,4 +46,22 @@ test("another key, a changed byte and an added byte are refused", async (t) => {
     writeFileSync(archive, change(readFileSync(archive)));
     await t.throwsAsync(unpack(), { message: "it was modified" });
   }
+});
+
+test("an archive that is cut short anywhere is refused", async (t) => {
+  const { folder, archive } = await archiveOf(t, () => "log");
+  const whole = readFileSync(archive);
+  for (let length = 0; length < whole.length; length++) {
+    writeFileSync(archive, whole.subarray(0, length));
+    const unpacked = unpackArchive(archive, SECRET, join(folder, `state-${length}`));
+    await t.throwsAsync(unpacked, { instanceOf: ArchiveError, message: /truncated|not a backup/ }, `${length} bytes`);
+  }
+});
+
+test("a file that exists is not overwritten", async (t) => {
+  const { folder, unpack } = await archiveOf(t, () => "log");
+  await unpack();
+  writeFileSync(join(folder, "state/log"), "newer");
+  await t.throwsAsync(unpack(), { code: "EEXIST" });
+  t.is(readFileSync(join(folder, "state/log"), "utf8"), "newer");
 });
