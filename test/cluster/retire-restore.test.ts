@@ -105,8 +105,8 @@ async function takeOver(t: ExecutionContext, host: string, name: string, project
 
 async function untilSilent(host: string): Promise<void> {
   const advises = async () => (await cluster.outcomeMeanwhile(["why", host])).stdout.replace(/\s+/g, " ");
-  const step = `Next step: tsctl node retire --restore ${host}`;
-  await cluster.until(`why advises the retirement of ${host}`, async () => (await advises()).includes(step));
+  const step = new RegExp(`Next step(?: for the .*)?: tsctl node retire --restore ${host}`);
+  await cluster.until(`why advises the retirement of ${host}`, async () => step.test(await advises()));
 }
 
 test.before(async (t) => {

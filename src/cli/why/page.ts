@@ -29,8 +29,12 @@ function nounOf({ kind, name }: { readonly kind: string; readonly name: string }
 export function explanationPage(explanation: Explanation, nowMs: number): string {
   const { subject, verdict, summary, problems, findings, history, unanswered } = explanation;
   const logged = loggedProblem(explanation);
-  const command = logged && logged === problems[0] ? besideLogs(logged, explanation).command : explanation.command;
-  const title = { subject, summary, command };
+  const [first] = problems;
+  const command = logged && logged === first ? besideLogs(logged, explanation).command : explanation.command;
+  // Of several problems, each has its own command, and the closing step says which problem it is for.
+  const isAlone = !first || problems.length === 1;
+  const title = { subject, summary, command: isAlone ? command : "" };
+  const closing = isAlone ? "Next step:" : `Next step for the ${first.severity} "${first.summary}"${whereOf(first)}:`;
   const hasFailed = subject.kind === "stack" && findings.some(({ isWrong }) => isWrong);
   const known = calmText(unanswered, hasFailed ? "Nothing else" : "Nothing");
   const calm = { ok: ` ${known}.`, changing: ` ${known}; a change is under way.`, warning: "", error: "" }[verdict];
@@ -44,7 +48,7 @@ export function explanationPage(explanation: Explanation, nowMs: number): string
     section("History", historyLines(verdict === "ok" ? history.slice(-HEALTHY_EVENTS) : history, nowMs)),
     ...logSections(explanation, nowMs),
     unansweredLines(unanswered),
-    section("Next step", command === "" ? [] : commandLines(command)),
+    command === "" ? [] : [...wrapped(closing), ...commandLines(command)],
   ]);
 }
 
@@ -87,7 +91,13 @@ function unansweredLines(unanswered: readonly Unanswered[]): readonly string[] {
   return section("No answer", columns(unanswered.map(({ source, reason }) => [source, reason])));
 }
 
-/** @param explanation the page that the problem is on, whose title need not be repeated */
+/** Names the subject of a problem, which its summary and cause call "it". */
+function whereOf({ subject }: WordedProblem): string {
+  if (subject.kind === "cluster") return "";
+  return ` ${PREPOSITIONS[subject.kind] ?? "about"} ${nounOf(subject)} ${subject.name}`;
+}
+
+/** @param explanation the page that the problem is on, whose summary and command need not be repeated */
 function problemLines(
   found: WordedProblem,
   logs: ProblemLogs,
@@ -97,8 +107,7 @@ function problemLines(
   const problem = besideLogs(found, logs);
   const { severity, subject, summary, sinceMs, command, silence } = problem;
   const isOwn = subject.kind === "cluster" || explanation?.subject.id === subject.id;
-  const where = isOwn ? "" : ` ${PREPOSITIONS[subject.kind] ?? "about"} ${nounOf(subject)} ${subject.name}`;
-  const label = capital(severity) + where;
+  const label = capital(severity) + whereOf(problem);
   const cause = causeWithOutput(problem);
   return [
     ...(isOwn && summary === explanation?.summary

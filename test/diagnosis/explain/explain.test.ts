@@ -314,7 +314,7 @@ test("the error in the log stands with its problem, and is no new key of the JSO
     explanationPage(explanation, NOW_MS),
     `Service web: 0 of 1 replicas run.
 
-Error: it crashes, because image web:1 exits with status 1.
+Error in service web: it crashes, because image web:1 exits with status 1.
   The service connects to db.
   The log of web.1 on h1 says:
     | Error: SECRET_KEY is empty
@@ -333,6 +333,29 @@ Next step:
 `,
   );
   t.deepEqual(explanationJson(explanation).logs, output);
+});
+
+test("of several problems, each has its command, and the closing step names the problem that it is for", (t) => {
+  const node = { kind: "node", id: "n", name: "h1" } as const;
+  const ofNode = { ...CRASH, subject: node, summary: "its clock is wrong", command: "tsctl doctor" };
+  const explanation: Explanation = {
+    subject: { kind: "service", id: "s", name: "web" },
+    verdict: "error",
+    summary: CRASH.summary,
+    problems: [ofNode, CRASH],
+    findings: [],
+    history: [],
+    logs: undefined,
+    unanswered: [],
+    command: ofNode.command,
+  };
+  t.deepEqual(explanationPage(explanation, NOW_MS).match(/^(?:Error [^:]+| {2}Next:.*|Next step.*\n.*)/gm), [
+    "Error on node h1",
+    "  Next:  tsctl doctor",
+    "Error in service web",
+    "  Next:  tsctl service logs web",
+    'Next step for the error "its clock is wrong" on node h1:\n  tsctl doctor',
+  ]);
 });
 
 test("a page fits 80 columns, controls no terminal, and ends with a command that can be pasted", (t) => {
