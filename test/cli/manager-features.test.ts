@@ -203,8 +203,8 @@ test("why names a task that lacks its files, and up replaces only that one", asy
     const text = writeReport({ step: { kind: "plain", text: "started" }, lacksFiles: true });
     tx.update("task", { ...task, status: { ...task.status!, ...text } });
   });
-  t.regex((await outcome("why")).stdout, /without the files\s+that\s+it\s+mounts/);
+  t.regex((await outcome("why")).stdout, /files\s+that\s+it\s+should\s+mount/);
   t.is((await run(`${up} --strict`)).stdout, "service site_web updated\n");
-  t.notRegex((await outcome("why")).stdout, /without the files/);
+  t.notRegex((await outcome("why")).stdout, /should\s+mount/);
   t.is((await run(up)).stdout, "");
 });

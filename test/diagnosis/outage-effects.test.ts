@@ -70,7 +70,7 @@ for (const [title, objects, effect] of CASES) {
   test(`a dead node and ${title} are ${effect ? "one problem" : "two problems"}`, (t) => {
     const problems = findProblems(snapshotOf({ ...objects, nodes: [H1, DEAD, DRAINED] }), NOW_MS);
     t.is(problems.length, effect ? 1 : 2);
-    t.regex(problems[0]!.cause, effect ?? /\(heartbeat failure\)$/);
+    t.regex(problems[0]!.cause, effect ?? /\(heartbeat failure\); if the host is off, start it first$/);
   });
 }
 

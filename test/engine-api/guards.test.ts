@@ -222,7 +222,7 @@ withDocker(
     for (const line of ["why", "why shop"])
       t.regex(
         await run(line),
-        /is missing shop_db of release 1 .* shop_web depends on it.* tsctl stack rollback --to 1 shop/,
+        /shop_db is missing, although release 1 includes it .* shop_web depends on shop_db.* tsctl stack rollback --to 1 shop/,
       );
     await run("stack rollback --to 1 shop --yes --verify 0s");
     t.regex(await run("why shop"), /2 of 2 services ready/);

@@ -32,14 +32,14 @@ test("up refuses a cluster of 0.4.0, and replaces the tasks that tsctl 0.5.0 has
     });
     t.is(page(), "open\n");
     isRefused();
-    t.regex(why(), /without the files that it mounts.*Upgrade the nodes/);
+    t.regex(why(), /files that it should mount.*Upgrade the nodes/);
 
     await cluster.install("host1");
     await cluster.untilReady();
     await cluster.until("the new agent reports the task", () => /have no effect\. Run "tsctl up"/.test(why()));
     t.is(cluster.control(up), "service site_web updated\n");
     t.is(page(), "protected\n");
-    t.notRegex(why(), /without the files/);
+    t.notRegex(why(), /should mount/);
     t.is(cluster.control(up), "");
   });
 });

@@ -14,8 +14,8 @@ export function notificationProblems({ notifications = [] }: ClusterSnapshot): r
       key: `notify/${name}`,
       severity: "warning",
       subject: CLUSTER,
-      summary: `${isHeartbeat({ kind }) ? "heartbeats" : "notifications"} do not reach ${name}`,
-      cause: waiting > 0 ? `${error}; its queue has ${counted(waiting, "message")}` : error,
+      summary: `${isHeartbeat({ kind }) ? "heartbeats" : "notifications"} do not reach the notification target "${name}"`,
+      cause: waiting > 0 ? `${error}; the target's queue has ${counted(waiting, "unsent message")}` : error,
       command: tsctl("notify test", name),
       sinceMs: timestampMs(failingSince) || undefined,
     }));

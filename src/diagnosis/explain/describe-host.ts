@@ -2,8 +2,8 @@
 
 import { certificateState } from "../../model/ingress/host-certificate.js";
 import { HTTP_HOST_LABEL, HTTP_PATH_LABEL, serviceRouting } from "../../model/ingress/http-routes.js";
-import { pathWords } from "../../model/ingress/route-paths.js";
-import { counted, firstFew } from "../../model/text/format.js";
+import { barePath, matchOf } from "../../model/ingress/route-paths.js";
+import { counted } from "../../model/text/format.js";
 import { NotFoundError } from "../../operations/failure.js";
 import { nameList } from "../../operations/name-list.js";
 import { byName, serviceName } from "../../operations/objects.js";
@@ -35,6 +35,8 @@ import { sortAndLimit } from "./object-findings.js";
 
 /** The limit on the services whose problems the page of a host shows. */
 const MAX_SERVICES = 10;
+/** The limit on the other paths of a host that the page of an address without a route shows. */
+const MAX_PATHS = 5;
 
 /** @param name a host name, which a path may follow @throws NotFoundError when it is none */
 export function describeHost(snapshot: ClusterSnapshot, name: string, nowMs: number): Description {
@@ -136,6 +138,21 @@ function summaryOf(routes: readonly HttpRoute[], isOn: boolean, hasCertificate: 
   return `${routed}, with ${counted(tasks, "active task")}${hasCertificate ? "" : " and no valid certificate"}`;
 }
 
+/** Gives each path a clause, and so a line of the page. */
+function pathClauses(paths: readonly string[]): string {
+  const clauses = paths.slice(0, MAX_PATHS).map((marked) => {
+    const path = barePath(marked);
+    const matched = {
+      segments: `${path} and the paths below it`,
+      exact: `only ${path} itself`,
+      "starts-with": `all paths that begin with ${path}`,
+    }[matchOf(marked)];
+    return `a route matches ${matched}`;
+  });
+  const left = paths.length - clauses.length;
+  return [...clauses, ...(left > 0 ? [`the host has ${counted(left, "more route")}`] : [])].join("; ");
+}
+
 /** @param others the routes of the same host */
 function unrouted(snapshot: ClusterSnapshot, { host, path }: Site, others: readonly HttpRoute[]): Problem {
   const off = routesOf(snapshot).state === "off" ? "; the HTTPS proxy is not enabled either" : "";
@@ -144,7 +161,7 @@ function unrouted(snapshot: ClusterSnapshot, { host, path }: Site, others: reado
   const why =
     others.length > 0
       ? {
-          cause: `${host} has routes only for ${firstFew(paths.map(pathWords), 3)}; the label ${HTTP_PATH_LABEL} sets the paths that a service serves${off}`,
+          cause: `${host} has routes only for other paths; ${pathClauses(paths)}; the label ${HTTP_PATH_LABEL} sets the paths that a service serves${off}`,
           command: tsctl("service inspect", serviceName(servicesOf(others)[0]!)),
         }
       : {

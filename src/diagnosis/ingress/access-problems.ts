@@ -44,7 +44,7 @@ export function bypassedRoutes({ service }: ServiceCase, own: readonly HttpRoute
   return {
     severity: "warning",
     summary: `a published port bypasses the access rules of ${nameList(found.map(({ name }) => name))}`,
-    cause: `port ${targetPort} of the service is also published on all addresses; the clients of that published port do not pass the HTTPS proxy, which checks passwords and client addresses; remove the published port, or publish it only on a private address`,
+    cause: `port ${targetPort} of the service is also published on all addresses; requests to that port do not go through the HTTPS proxy, so the proxy cannot check their passwords and client addresses; remove the published port, or publish it only on a private address`,
     command: updateService(serviceName(service), "--publish-rm", String(targetPort)),
   };
 }

@@ -55,7 +55,7 @@ export function ingressProblems(
           command: tsctl("node ls"),
         }
       : {
-          cause: "every node that should run the HTTPS proxy is down",
+          cause: `every node that should run the HTTPS proxy is down${first ? "; if their hosts are off, start them first" : ""}`,
           command: first ? agentCommand(first) : tsctl("node ls"),
         };
   const summary = "the HTTPS proxy is enabled, but no node runs it";

@@ -131,10 +131,7 @@ function unmetClaims({ snapshot, service }: ServiceCase, own: readonly HttpRoute
     : `; change the labels of one of the services; with ${HTTP_WEIGHT_LABEL} on both services, they share the route`;
   return {
     severity: own.length === 0 ? "error" : "warning",
-    summary:
-      own.length === 0
-        ? "none of its routes is served"
-        : "some of the routes in its labels are not served, or are served differently than the labels say",
+    summary: own.length === 0 ? "none of its routes is served" : "not all of its routes work as its labels say",
     cause: `${readable(snapshot, first.text)}${more.length > 0 ? ` (and ${more.length} more)` : ""}${remedy}`,
     command: tsctl("service inspect --pretty", serviceName(service)),
   };

@@ -41,6 +41,9 @@ type NodeFault = KindAfter<"node-">;
 /** How long a node may look for a manager, as it does when it joins and after an election. */
 const SILENCE_GRACE_MS = 15_000;
 
+/** Continues the cause of a problem that advises {@link agentCommand} for a node that is down. */
+export const START_HOST = "; if the host is off, start it first";
+
 /** Returns the command that shows whether a node's agent runs. */
 export function agentCommand(node: Node): string {
   return onHost(node, `systemctl status ${isDockerNode(node.description) ? "docker" : "tswarmd"}`);
@@ -81,7 +84,7 @@ export function nodeDiagnosis(snapshot: ClusterSnapshot, nowMs: number): (node: 
         ...rejoinedCause(snapshot, node),
       } as const;
       const lost = isNeeded(snapshot, node) ? lostHostAdvice(snapshot, node) : undefined;
-      const causes = cause + risk + expiryNote(node, nowMs) + (lost?.text ?? "");
+      const causes = cause + START_HOST + risk + expiryNote(node, nowMs) + (lost?.text ?? "");
       add("down", summary, causes, lost?.command ?? agentCommand(node), more);
       return found;
     }

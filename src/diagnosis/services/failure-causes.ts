@@ -200,6 +200,11 @@ export function stuckCause(serviceCase: ServiceCase, task: Task): Cause {
   };
 }
 
+/** Returns "port 80", or "ports 80, 81 and 82". */
+function portsText(ports: readonly (number | string)[]): string {
+  return ports.length > 1 ? `ports ${ports.slice(0, -1).join(", ")} and ${ports.at(-1)}` : `port ${ports[0]}`;
+}
+
 /** Explains a running task on whose published or routed ports nothing listens. @returns also whether its routes, or all its published ports, are dead */
 export function silentPortCause({ snapshot, service }: ServiceCase, task: Task): Cause & { readonly isTotal: boolean } {
   const { silent, listening, loopback } = currentPortNote(snapshot, task)!;
@@ -224,10 +229,10 @@ export function silentPortCause({ snapshot, service }: ServiceCase, task: Task):
   const published = [...new Set(dead.map(({ publishedPort }) => publishedPort))].filter((port) => port > 0);
   const ways = [
     isRouteDead && (hasHostlessCheck(task.serviceAnnotations?.labels) ? "its route check" : "its HTTP routes"),
-    published.length > 0 && `published port ${published.join(", ")}`,
+    published.length > 0 && `published ${portsText(published)}`,
   ].filter(Boolean);
   const leads = ways.length > 0 ? `, the target of ${ways.join(" and of ")}` : "";
-  const start = `nothing listens on port ${silent.join(", ")} in its tasks${leads}`;
+  const start = `nothing listens on ${portsText(silent)} in its tasks${leads}`;
   const logs = serviceLogs(name);
   if (loopback.length > 0) {
     const text = `${start}; the program has bound ${loopback.join(", ")} to localhost only, and has to listen on 0.0.0.0`;
@@ -235,7 +240,7 @@ export function silentPortCause({ snapshot, service }: ServiceCase, task: Task):
   }
   if (listening.length === 0) return { text: `${start}; the tasks listen on no port at all`, command: logs, isTotal };
   if (silent.some((port) => listening.includes(port))) {
-    const text = `clients do not reach port ${silent.join(", ")} in its tasks${leads}; the program has bound only one address, such as that of "hostname -i", or only IPv6, and has to listen on 0.0.0.0`;
+    const text = `clients do not reach ${portsText(silent)} in its tasks${leads}; the program has bound only one address, such as that of "hostname -i", or only IPv6, and has to listen on 0.0.0.0`;
     return { text, command: tsctl("service inspect", name), isTotal };
   }
   const text = `${start}; the tasks listen on ${listening.join(", ")}`;

@@ -13,7 +13,7 @@ import { type Cause, engineProblem, isDown, type ServiceCase } from "../facts.js
 import { hasReleasedAddresses, heldOnDownNodesText } from "../network/withheld-addresses.js";
 import { scaleService } from "../next-step.js";
 import { isNeeded, lostHostAdvice } from "../nodes/lost-host.js";
-import { agentCommand } from "../nodes/node-problems.js";
+import { agentCommand, START_HOST } from "../nodes/node-problems.js";
 import { restoreAdvice } from "../volumes/backup-problems.js";
 import { hostOf, nodeArgument, onHost, readable, tsctl } from "../wording.js";
 
@@ -45,13 +45,13 @@ export function heldCause({ snapshot, service }: ServiceCase, task: Task): Cause
   if (isDown(node)) {
     const where = `${hostOf(snapshot, node.id)}, which is down`;
     const waits = `it waits for its volume ${volume} on node ${where}, and starts when that node is back`;
-    if (!volume) return { text, command: agentCommand(node), blames };
+    if (!volume) return { text: text + START_HOST, command: agentCommand(node), blames };
     const lost = lostHostAdvice(snapshot, node);
     const saved = restore ? `; ${restore.backup} can be restored` : "";
     // The node's own problem has the advice already.
     const told = effect + saved + (isNeeded(snapshot, node) ? "" : lost.text);
     const command = lost.command ?? agentCommand(node);
-    return { text: waits + saved + lost.text, command, blames: { ...blames, effect: told } };
+    return { text: waits + START_HOST + saved + lost.text, command, blames: { ...blames, effect: told } };
   }
   if (node.spec?.availability === Availability.PAUSE) {
     return { text, command: tsctl("node update --availability active", nodeArgument(snapshot, node)) };

@@ -15,8 +15,8 @@ export function missingFileProblem({ snapshot, service }: ServiceCase): Problem 
   return {
     ...problemAbout("files-missing", serviceSubject(service), "files-missing"),
     severity: "error",
-    summary: "it runs without the files that it mounts from the Compose project's folder",
-    cause: `on ${nameList(hosts)}, an older tswarm has started the service without these files, so the settings and passwords in them have no effect; ${isOlder ? "upgrade the nodes, and then " : ""}run "tsctl up" in the project's folder`,
+    summary: "the files that it should mount from the Compose project's folder are missing",
+    cause: `the service was started on ${nameList(hosts)} by an older tswarm, which did not mount these files; the settings and passwords in them have no effect; ${isOlder ? "upgrade the nodes, and then " : ""}run "tsctl up" in the project's folder`,
     command: tsctl(isOlder ? "upgrade" : "up"),
   };
 }

@@ -12,12 +12,13 @@ export function pendingVariables(snapshot: ClusterSnapshot): readonly Problem[] 
     if (pending.length === 0 || servicesOfStack(snapshot, project).length === 0) return [];
     if (isBeingDeployed(snapshot, project)) return [];
     const names = nameList(pending.map(({ name }) => name));
+    const review = tsctl("env ls -p", project);
     return {
       ...problemAbout("variables-pending", namedSubject("stack", project), "variables"),
       severity: "warning",
       summary: `the change of ${pending.length === 1 ? "variable" : "variables"} ${names} has not been deployed yet`,
-      cause: `"tsctl env" only stores a change, and running tasks keep their old values; to deploy the change, run "${tsctl("up -p", project)}" in the project's folder; the suggested command deploys nothing, and only lists the variables for you to review first`,
-      command: tsctl("env ls -p", project),
+      cause: `"tsctl env" only stores a change, and running tasks keep their old values; first review the variables with "${review}"; then deploy them with "${tsctl("up -p", project)}" in the project's folder`,
+      command: review,
       sinceMs: Math.min(...pending.map(({ time }) => timestampMs(time))),
     };
   });

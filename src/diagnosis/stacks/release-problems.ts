@@ -57,17 +57,19 @@ export function missingServices(snapshot: ClusterSnapshot): readonly Problem[] {
   return (snapshot.deployments?.stacks ?? []).flatMap(({ stack, missing }): Problem | [] => {
     if (!missing) return [];
     const { release, names, dependents, isRestorable, time } = missing;
-    const [they, them] = names.length === 1 ? ["it was", "it"] : ["they were", "them"];
+    const [noun, is, was, it] =
+      names.length === 1 ? ["service", "is", "was", "it"] : ["services", "are", "were", "them"];
+    const lost = names.length === 1 ? names[0] : "these services";
     const isNeeded = dependents.length > 0;
     const cause = [
-      `${they} removed by "service rm", or by a "docker stack deploy --prune" that then failed`,
-      ...(isNeeded ? [`${nameList(dependents)} ${dependents.length === 1 ? "depends" : "depend"} on ${them}`] : []),
-      `bring ${them} back, or deploy the Compose file without ${them}`,
+      `${lost} ${was} removed by "service rm", or by a "docker stack deploy --prune" that then failed`,
+      ...(isNeeded ? [`${nameList(dependents)} ${dependents.length === 1 ? "depends" : "depend"} on ${lost}`] : []),
+      `bring ${lost} back, or deploy the Compose file without ${it}`,
     ];
     return {
       ...problemAbout("service-missing", namedSubject("stack", stack), "missing"),
       severity: isNeeded ? "error" : "warning",
-      summary: `it is missing ${nameList(names)} of release ${release}`,
+      summary: `${noun} ${nameList(names)} ${is} missing, although release ${release} includes ${it}`,
       cause: cause.join("; "),
       command: isRestorable ? tsctl(`stack rollback --to ${release}`, stack) : deployCommand(snapshot, stack),
       sinceMs: timestampMs(time),

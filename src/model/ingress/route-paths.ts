@@ -24,7 +24,7 @@ export function barePath(marked: string): string {
 }
 
 /** Says in words what a path matches, for a sentence whose reader may not know the signs. */
-export function pathWords(marked: string): string {
+function pathWords(marked: string): string {
   const kind = { segments: "the path", exact: "the exact path", "starts-with": "paths that begin with" }[
     matchOf(marked)
   ];

@@ -10,7 +10,7 @@ const DAY_MS = 86_400_000;
 const authority = new Authority(CLUSTER, makeRootCa(NOW_MS - 200 * DAY_MS));
 
 for (const [title, state, leftDays, engineVersion, cause] of [
-  ["a valid certificate", NodeState.DOWN, 1, "0.4.0", /agent has stopped$/],
+  ["a valid certificate", NodeState.DOWN, 1, "0.4.0", /agent has stopped; if the host is off, start it first$/],
   ["an expired certificate", NodeState.DOWN, -1, "0.4.0", /expired at \S+ .*--cert-grace-period.*"tsctl leave/],
   ["an expired certificate, after a restart", NodeState.UNKNOWN, -1, "0.4.0", /not connected to a manager.*expired at/],
   ["an expired certificate and Docker", NodeState.DOWN, -1, "28.0.0", /Docker cannot renew it; run "docker swarm/],

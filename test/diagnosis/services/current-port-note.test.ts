@@ -26,8 +26,8 @@ for (const [change, now, silent] of CASES) {
     const running = { ...task(TWO_ROUTES, { message }), networks, endpoint: now.endpoint };
     const snapshot = snapshotOf(serving([now], { tasks: [running] }));
     t.deepEqual(currentPortNote(snapshot, running)?.silent, silent);
-    const named = findProblems(snapshot, NOW_MS).flatMap(({ cause }) => /on port (.*) in its/.exec(cause)?.[1] ?? []);
-    t.deepEqual(named, silent ? [silent.join(", ")] : []);
+    const named = findProblems(snapshot, NOW_MS).flatMap(({ cause }) => /on ports? (.*) in its/.exec(cause)?.[1] ?? []);
+    t.deepEqual(named, silent ? [silent.join(" and ")] : []);
   });
 }
 

@@ -165,7 +165,7 @@ for (const name of ["web", "added"]) {
     };
     t.regex(
       await page(),
-      new RegExp(`failed\\. Warning: shop_${name} has not converged .* within .* tsctl why shop_${name}`),
+      new RegExp(`failed\\. Warning in stack shop: shop_${name} has not converged .* within .* tsctl why shop_${name}`),
     );
     await shop.settle("web:slow", TaskState.RUNNING);
     await shop.cluster.pass(1000);
@@ -187,13 +187,13 @@ test.serial("a removed service is missing until a file says otherwise, and is se
   };
   t.deepEqual(await after(deploy({ ...file, tool: app("tool:1") }, "--prune")), []);
   t.deepEqual(await after("service rm shop_tool"), [
-    "it is missing shop_tool of release 2, 0 sent: tsctl stack rollback --to 2 shop",
+    "service shop_tool is missing, although release 2 includes it, 0 sent: tsctl stack rollback --to 2 shop",
   ]);
   t.deepEqual(await after(deploy(file)), []);
   for (const line of ["service scale -d shop_db=0", "service rm shop_migrate", update("api", "2")])
     t.deepEqual(await after(line), [], line);
   t.deepEqual(await after("service rm shop_db"), [
-    "it is missing shop_db of release 2, 1 sent: tsctl stack deploy -c FILE shop",
+    "service shop_db is missing, although release 2 includes it, 1 sent: tsctl stack deploy -c FILE shop",
   ]);
   t.deepEqual(await after(deploy(file)), []);
 });

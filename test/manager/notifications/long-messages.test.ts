@@ -196,7 +196,7 @@ test("a cause has a line for each fact, but stays one line in JSON", (t) => {
   const [message] = play([[2, { ...well, ...down("h1") }]]) as [Message];
   t.regex(
     bodyOf(message, message.timeMs, 1000),
-    /^Cause: [^;\n]+\.\nService web [^;\n]+\.\nNext step: ssh \S+ systemctl status tswarmd$/,
+    /^Cause: [^;\n]+\.\nIf the host is off, start it first\.\nService web [^;\n]+\.\nNext step: ssh \S+ systemctl status tswarmd$/,
   );
   const { cause, command } = message.entries[0]!;
   t.regex(cause, /^[^\n]+; [^\n]+$/);

@@ -112,7 +112,10 @@ test.serial("a failing delivery is a problem, goes to the other targets, and is 
   statuses.a = 429;
   await breakService();
   t.is(to("a").length, 2, "Retry-After is followed");
-  t.regex((await tsctl("why")).stdout, /notifications do not reach a.*429 Too Many.*tsctl notify test a/s);
+  t.regex(
+    (await tsctl("why")).stdout,
+    /notifications do not reach the notification target "a".*429 Too Many.*tsctl notify test a/s,
+  );
   const connection = openConnection({ kind: "unix", path: cluster.socket }, { timeoutMs: 60_000 });
   const mirror = new ClusterMirror(connection);
   const stop = new AbortController();
@@ -124,7 +127,7 @@ test.serial("a failing delivery is a problem, goes to the other targets, and is 
   await cluster.pass(60_000);
   await tsctl("service rm web");
   await cluster.pass(90_000);
-  t.deepEqual(titles("b"), [BEGUN, "Warning: notifications do not reach a", ENDED]);
+  t.deepEqual(titles("b"), [BEGUN, 'Warning: notifications do not reach the notification target "a"', ENDED]);
   t.like(await list(), [{ status: "failing", waiting: 2 }, { status: "ok" }]);
   t.like(await tsctl("notify test"), { status: 1, stdout: "b\n" });
   statuses.a = 200;
@@ -180,11 +183,11 @@ test.serial("bad input gets one line without the URL, and stores nothing", async
     ],
     [await add("tls", "", url.replace("http", "https")), /the TLS handshake failed/],
     [await add("escape", "", `http://%zz:${PRIVATE}@${host}/`), /the request to the server failed/],
-    [await add("text", "", PRIVATE), /secret text must hold one URL/],
-    [await add("two", "", `${url}\n${url}`), /must hold one URL/],
+    [await add("text", "", PRIVATE), /the secret "text" must contain exactly one URL/],
+    [await add("two", "", `${url}\n${url}`), /must contain exactly one URL/],
     [await add("kind", "--kind mail"), /--kind must be one of webhook, /],
     [await tsctl(`notify add a --url-secret ${url}`), /takes the name of a secret/],
-    [await tsctl(`notify add ${url} --url-secret gone`), /name has up to 63 letters/],
+    [await tsctl(`notify add ${url} --url-secret gone`), /name must have at most 63 letters/],
     [await tsctl("notify add a --url-secret none"), /no such secret: none/],
     [await tsctl("notify add a"), /--url-secret is required/],
     [await add("beat", "--kind heartbeat --errors-only"), /a heartbeat target only gets regular pings/],
@@ -192,8 +195,8 @@ test.serial("bad input gets one line without the URL, and stores nothing", async
     [await tsctl("silence add --node host1 --reason r"), /--for is required/],
     [await tsctl("silence add --node host1 --for 1h"), /--reason is required/],
     [await tsctl("silence add --node host1 --for soon --reason r"), /"soon" is not a duration/],
-    [await tsctl("silence add --node host1 --for 31d --reason r"), /between a second and 30 days/],
-    [await tsctl("silence add --node host1 --for 0 --reason r"), /between a second and 30 days/],
+    [await tsctl("silence add --node host1 --for 31d --reason r"), /between 1 second and 30 days/],
+    [await tsctl("silence add --node host1 --for 0 --reason r"), /between 1 second and 30 days/],
     [await tsctl(`silence add --node host1 --for 1h --reason ${"r".repeat(201)}`), /1 to 200 characters/],
     [await tsctl("silence add --node host1 --stack a --for 1h --reason r"), /--node cannot be combined with --stack/],
     [await tsctl("silence add --node none --for 1h --reason r"), /no such node: none/],
@@ -212,7 +215,7 @@ test.serial("bad input gets one line without the URL, and stores nothing", async
 test.serial("a heartbeat that the server does not count has failed, despite the status 200", async (t) => {
   const { cluster, bodies, tsctl, add, list } = await start(t);
   for (const [name, body, expected] of [
-    ["unknown", "OK (not found)", /it has no check with this URL/],
+    ["unknown", "OK (not found)", /the monitoring server does not know this URL/],
     ["limited", "OK (rate limited)", /this URL is called too often/],
     ["kuma", '{"ok":false,"msg":"', /it has not counted the heartbeat/],
   ] as const) {
@@ -225,7 +228,7 @@ test.serial("a heartbeat that the server does not count has failed, despite the 
   bodies.checks = "OK (not found)";
   await cluster.pass(70_000);
   t.like(await list(), [{ status: "failing" }, { status: "ok" }]);
-  t.regex((await tsctl("why")).stdout, /heartbeats do not reach checks/);
+  t.regex((await tsctl("why")).stdout, /heartbeats do not reach the notification target "checks"/);
 });
 
 test.serial("a silenced problem is listed, stops no heartbeat, and is sent when the silence is over", async (t) => {

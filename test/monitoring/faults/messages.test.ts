@@ -48,7 +48,7 @@ const FAULTS: readonly Fault[] = [
       cluster.control(words("notify add beat --kind heartbeat --url-secret beat --no-test"));
       return () => cluster.control(words("notify rm beat"));
     },
-    problem: /heartbeats do not reach beat: .*it has no check with this URL/,
+    problem: /heartbeats do not reach the notification target "beat": .*server does not know this URL/,
     command: /^tsctl notify test beat$/,
     helps: /OK \(not found\)/,
   },

@@ -23,8 +23,8 @@ const FINAL_STATUSES: readonly number[] = [400, 413, 422];
 const HEARTBEAT_BYTES = 200;
 /** Healthchecks answers 200 to a call that it does not count. Uptime Kuma has the status 404 with its refusal, unless it is old. */
 const REFUSED_HEARTBEATS: readonly (readonly [body: RegExp, error: string])[] = [
-  [/^OK \(not found\)/, 'the server answered "OK (not found)": it has no check with this URL'],
-  [/^OK \(rate limited\)/, 'the server answered "OK (rate limited)": this URL is called too often'],
+  [/^OK \(not found\)/, 'the monitoring server does not know this URL (it answered "OK (not found)")'],
+  [/^OK \(rate limited\)/, 'this URL is called too often (the monitoring server answered "OK (rate limited)")'],
   [/^OK \(|^\{\s*"ok"\s*:\s*false/, "the server answered that it has not counted the heartbeat"],
 ];
 /** An earlier try would count against the server's limit. */
@@ -51,7 +51,7 @@ export class Delivery {
   /** @returns undefined when the server has accepted the message */
   async send(target: NotificationTarget, message: Message): Promise<DeliveryFailure | undefined> {
     const url = this.#store.view((read) => urlIn(read, target.urlSecret));
-    if (!url) return { error: `secret ${target.urlSecret} is missing, or holds no URL` };
+    if (!url) return { error: `the secret "${target.urlSecret}" is missing, or contains no URL` };
     if (url.protocol === "https:") this.#agent ??= agentFor("");
     const nowMs = this.#store.clock.now();
     const maxBytes = isHeartbeat(target) ? HEARTBEAT_BYTES : 0;

@@ -75,7 +75,7 @@ function silencesService(context: FeatureContext) {
         );
         if (!same && others.length >= MAX_SILENCES) {
           throw resourceExhausted(
-            `a cluster has at most ${MAX_SILENCES} silences; remove a silence with "tsctl silence rm"`,
+            `a cluster can have at most ${MAX_SILENCES} silences; remove a silence with "tsctl silence rm"`,
           );
         }
         const id = same?.id ?? newObjectId(random).slice(0, ID_LENGTH);
@@ -104,14 +104,14 @@ function checked({ reason, duration, ...request }: AddSilenceRequest) {
     throw invalidArgument("a silence must name the problem, node, stack or service whose notifications it stops");
   }
   if ([objectName, nodeId, problem].some((name) => oneLine(name, MAX_NAME_LENGTH) !== name)) {
-    throw invalidArgument(`a name in a silence is one line of at most ${MAX_NAME_LENGTH} characters`);
+    throw invalidArgument(`a name in a silence must be one line of at most ${MAX_NAME_LENGTH} characters`);
   }
   if (reason.trim() === "" || oneLine(reason, MAX_REASON_LENGTH) !== reason) {
-    throw invalidArgument(`the reason of a silence is one line of 1 to ${MAX_REASON_LENGTH} characters`);
+    throw invalidArgument(`the reason for the silence must be one line of 1 to ${MAX_REASON_LENGTH} characters`);
   }
   const spanMs = durationMs(duration, 0);
   if (spanMs < 1000 || spanMs > MAX_DAYS * 86_400_000) {
-    throw invalidArgument(`a silence lasts between a second and ${MAX_DAYS} days`);
+    throw invalidArgument(`a silence must last between 1 second and ${MAX_DAYS} days`);
   }
   return { scope, reason, spanMs };
 }

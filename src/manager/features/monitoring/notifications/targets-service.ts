@@ -86,10 +86,10 @@ function newTarget(read: StoreReader, request: AddNotificationTargetRequest, sel
   checkName(name);
   checkNoRehearsal(read);
   if (request.kind !== "" && !NOTIFICATION_KINDS.includes(request.kind)) {
-    throw invalidArgument(`the kind of a notification target is one of ${NOTIFICATION_KINDS.join(", ")}`);
+    throw invalidArgument(`the kind of a notification target must be one of ${NOTIFICATION_KINDS.join(", ")}`);
   }
   if (oneLine(clusterName, MAX_NAME_LENGTH) !== clusterName) {
-    throw invalidArgument(`the cluster's name is one line of at most ${MAX_NAME_LENGTH} characters`);
+    throw invalidArgument(`the cluster's name must be one line of at most ${MAX_NAME_LENGTH} characters`);
   }
   if (!/^[\w.-]{1,255}$/.test(urlSecret)) {
     throw invalidArgument(
@@ -99,10 +99,12 @@ function newTarget(read: StoreReader, request: AddNotificationTargetRequest, sel
   if (read.find("secret", "name", nameKey(urlSecret)).length === 0) throw notFound(`no such secret: ${urlSecret}`);
   const url = urlIn(read, urlSecret);
   if (!url)
-    throw invalidArgument(`secret ${urlSecret} must hold one URL with https:// or http://, in UTF-8 and unquoted`);
+    throw invalidArgument(
+      `the secret "${urlSecret}" must contain exactly one URL that starts with https:// or http://; write the URL without quotes, in UTF-8`,
+    );
   if (TARGETS.get(read, name)) throw alreadyExists(`notification target ${name} already exists`);
   if (TARGETS.all(read).length >= MAX_TARGETS) {
-    throw resourceExhausted(`a cluster has at most ${MAX_TARGETS} notification targets`);
+    throw resourceExhausted(`a cluster can have at most ${MAX_TARGETS} notification targets`);
   }
   checkManagers(read, selfId, "notifications", "a notification target");
   const kind = request.kind || kindOf(url);
@@ -131,6 +133,6 @@ function targetNamed(read: StoreReader, name: string): NotificationTarget {
 function checkName(name: string): void {
   if (TARGET_NAME.test(name)) return;
   throw invalidArgument(
-    `a notification target's name has up to 63 letters, digits and "_.-", and begins with a letter or digit`,
+    `a notification target's name must have at most 63 letters, digits and "_.-", and must begin with a letter or digit`,
   );
 }
