@@ -8,6 +8,7 @@ import type { Connection } from "../operations/connection.js";
 import { unlessFailed } from "../operations/failure.js";
 import { listConfigs, listNetworks, listNodes, listSecrets, listServices, nodeName } from "../operations/objects.js";
 import { findVolumes } from "../operations/volumes/find-volumes.js";
+import { withPlainWait } from "./render/plain-wait.js";
 
 const NAMES = {
   service: async (connection: Connection) => (await listServices(connection)).map(specName),
@@ -74,7 +75,7 @@ export async function withMistakeAdvice(message: string, listNames: ListNames): 
 }
 
 export function withPlainWords(message: string): string {
-  return PLAIN_WORDS.reduce((text, [pattern, plain]) => text.replace(pattern, plain), message);
+  return PLAIN_WORDS.reduce((text, [pattern, plain]) => text.replace(pattern, plain), withPlainWait(message));
 }
 
 export function withPortAdvice(message: string): string {

@@ -120,7 +120,7 @@ test("the senders of the PROXY protocol reach the nodes, and outlast a client th
   t.regex(await output("ingress", "inspect"), /PROXY protocol from:\n {2}192.0.2.1\n/);
   const previous = { ...(await host.call(IngressService.getIngress, {})).settings!, proxyProtocol: undefined };
   await host.call(IngressService.configure, { settings: { ...previous, skipsUrlTest: true }, previous });
-  t.regex((await from("lb.test")).stderr, /PROXY protocol sender "lb.test" is not an address/);
+  t.regex((await from("lb.test")).stderr, /PROXY protocol sender must be an IP address .*, not "lb.test"/);
   t.regex((await from("::/0")).stderr, /would let every client forge its address/);
   t.deepEqual(await stored(), senders);
   const { stderr } = await from("127.0.0.0/8,172.16.0.0/12");

@@ -55,7 +55,7 @@ test("ls shows the volumes of all nodes, with docker's filters", async (t) => {
     "-f",
     "size=1",
   );
-  await refused(t, 2, /dangling=maybe is not true, false/, "ls", "-f", "dangling=maybe");
+  await refused(t, 2, /"maybe" is not a valid value for dangling; use true, false/, "ls", "-f", "dangling=maybe");
 });
 
 test("an unresponsive node is reported, and the volumes of the others are listed", async (t) => {

@@ -69,7 +69,7 @@ for (const driver of ["the leader", "tsctl"]) {
     t.teardown(() => clearInterval(ticks));
     t.regex(
       (await failed).stderr,
-      /answers 503.*Nothing was rolled back, because .* shop_web .* may be migrating its data.*shop_web is left at the failed release 2\./s,
+      /answers 503.*Nothing was rolled back, because .* shop_web may be migrating its data.*shop_web is left at the failed release 2\./s,
     );
     t.deepEqual(shop.images(), ["web:slow"]);
   });

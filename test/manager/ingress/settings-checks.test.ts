@@ -44,9 +44,9 @@ const INVALID: readonly (readonly [Partial<IngressSettings>, RegExp])[] = [
   [{ acmeRoots: "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----" }, /^certificate 1 .* is damaged/],
   [{ acmeRoots: "x".repeat(70_000) }, /more than 64 KiB/],
   [{ trustedProxies: ["lb.example.com"] }, /must be an IP address or a subnet .*, not "lb.example.com"/],
-  [{ trustedProxies: ["10.0.0.0/33"] }, /is not an address/],
-  [{ trustedProxies: ["fe80::1%eth0"] }, /is not an address/],
-  [{ trustedProxies: ["10.0.0.1\nacl x"] }, /is not an address/],
+  [{ trustedProxies: ["10.0.0.0/33"] }, /must be an IP address or a subnet/],
+  [{ trustedProxies: ["fe80::1%eth0"] }, /must be an IP address or a subnet/],
+  [{ trustedProxies: ["10.0.0.1\nacl x"] }, /must be an IP address or a subnet/],
   [
     { trustedProxies: ["10.0.0.1/8"] },
     /is not the first address of its subnet; write the address without a prefix length, or write 10.0.0.0\/8$/,

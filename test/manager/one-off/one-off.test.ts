@@ -151,12 +151,12 @@ for (const [title, settings, image, wanted] of [
   });
 }
 
-test("exec --image says in one line why there can be no toolbox, and leaves none", async (t) => {
+test("exec --image says why there can be no toolbox, and leaves none", async (t) => {
   const { cluster } = await withTarget(t, "one-off-tasks");
   const exec = (line: string) => execute(["-s", cluster.socket, "exec", ...line.split(" ")]);
   t.like(await exec("--image box web"), {
     status: 1,
-    stderr: `tsctl: cannot start a toolbox in web.1: node host1 does not support toolboxes, because it is a Docker Swarm node or has an older tswarm; to learn how to upgrade, run "tsctl upgrade --help"\n`,
+    stderr: `tsctl: cannot start a toolbox in web.1: node host1 does not support toolboxes, because it is a Docker Swarm node or has an older tswarm\n  To learn how to upgrade:  tsctl upgrade --help\n`,
   });
   await cluster.untilRunning((await cluster.createService(processService("script", 1))).id, 1);
   t.regex(
