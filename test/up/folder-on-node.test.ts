@@ -189,13 +189,16 @@ test("another folder of the node with data of its own is told that the stack doe
   t.is(warningsFrom(checkoutWith(t, "+data/conf")), "");
 });
 
-for (const file of ["x", "x/db"]) {
+for (const [file, expected] of [
+  ["x", /^\.\/x may have data on node host1, but that node does not answer/],
+  ["x/db", /^\.\/x\? follow,copy-once,start-empty$/],
+] as const) {
   test(`the untracked ${file} on the client's own node is not copied into a volume while that node is silent`, (t) => {
     const directory = checkoutWith(t, file);
     const source = join(directory, "x");
     const origins = new Map([[source, { nodeId: "n1", source, isUsed: false }]]);
     const planned = plan(directory, { a: ["./x:/x"] }, { origins, ownNodeId: "n1", ...onNodes(undefined) });
-    t.regex(outcome(planned).join(), /^\.\/x may have data on node host1, but that node does not answer/);
+    t.regex(outcome(planned).join(), expected);
   });
 }
 

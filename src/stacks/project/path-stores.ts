@@ -208,7 +208,9 @@ function findInPlace(
   const state = facts.onNodes.get(nodeId)?.get(source) ?? "missing";
   // An empty directory is used in place only if a container mounts it, and so may still write there.
   if (state === "empty" ? !isUsed : !PRESENT.includes(state)) {
-    if ((isUsed || isWritten) && silentNodes(facts).includes(nodeId))
+    // The user is asked about a folder, but a file would be copied without a question.
+    const isWrittenFile = isWritten && project.checkout.entry(path)?.kind === "file";
+    if ((isUsed || isWrittenFile) && silentNodes(facts).includes(nodeId))
       obstacles.push(
         `${name} may have data${onNodeText(facts, nodeId)}, but that node does not answer, so tsctl cannot check; try again when the node is back`,
       );
