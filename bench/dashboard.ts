@@ -141,7 +141,7 @@ async function onLoopback(baseline: number): Promise<void> {
   }).listen(0, "127.0.0.1");
   ends.push(() => counter.close());
   const visitNext = async () => {
-    const link = new URL((await links.next()).value);
+    const link = new URL((await links.next()).value!);
     port = Number(link.port);
     link.port = String((counter.address() as AddressInfo).port);
     return visit(link.href);

@@ -32,7 +32,7 @@ export function serviceChanges(before: readonly VirtualService[], after: readonl
   for (; start < beforeEnd && start < afterEnd && before[start]!.id === after[start]!.id; start++) {
     pair(before[start]!, after[start]!);
   }
-  for (; beforeEnd > start && afterEnd > start && before[beforeEnd - 1]!.id === after[afterEnd - 1]!.id; ) {
+  for (; beforeEnd > start && afterEnd > start && before[beforeEnd - 1]!.id === after[afterEnd - 1]!.id;) {
     pair(before[--beforeEnd]!, after[--afterEnd]!);
   }
   const rest = new Map<string, VirtualService>();

@@ -177,7 +177,7 @@ export class PacketSocket implements AsyncDisposable {
     const batch: Packet[] = [];
     const address = this.#address;
     const control = this.#control;
-    for (let size = 0; !this.#closed && batch.length < BATCH_PACKETS && size < BATCH_BYTES; ) {
+    for (let size = 0; !this.#closed && batch.length < BATCH_PACKETS && size < BATCH_BYTES;) {
       const length = recvmsg(this.#fd, this.#data, control, MSG_TRUNC, address);
       if (length < 0) {
         if (koffi.errno() === koffi.os.errno.EAGAIN) break;

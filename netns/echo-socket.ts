@@ -86,7 +86,7 @@ export class EchoSocket {
   /** Returns the replies that have arrived, without waiting. @throws SystemCallError */
   read(): EchoReplies {
     const tokens: number[] = [];
-    for (let chargedBytes = 0; chargedBytes < BUFFER_BYTES / 2; ) {
+    for (let chargedBytes = 0; chargedBytes < BUFFER_BYTES / 2;) {
       const length = recv(this.#fd, packet, MSG_DONTWAIT | MSG_TRUNC);
       if (length === undefined) return { tokens, isOverrun: false };
       chargedBytes += length + PACKET_OVERHEAD_BYTES;

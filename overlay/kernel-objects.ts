@@ -139,13 +139,7 @@ export interface SysctlObject {
 }
 
 export type KernelObject =
-  | LinkObject
-  | AddressObject
-  | RouteObject
-  | RuleObject
-  | FdbObject
-  | NeighbourObject
-  | SysctlObject;
+  LinkObject | AddressObject | RouteObject | RuleObject | FdbObject | NeighbourObject | SysctlObject;
 
 export type ObjectKind = KernelObject["kind"];
 

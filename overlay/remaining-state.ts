@@ -82,7 +82,7 @@ export class RemainingState {
     const isPort = (one: string) => rest.get(one)?.master !== "";
     namespace.fdb = elsewhere(namespace.fdb).filter((one) => one.table === "self" || isPort(one.link));
     namespace.neighbours = elsewhere(namespace.neighbours);
-    const settings = new RegExp(`^net/ipv[46]/(conf|neigh)/${escapeForRegExp(name)}/`);
+    const settings = new RegExp(`^net/ipv[46]/(conf|neigh)/${RegExp.escape(name)}/`);
     namespace.sysctls = namespace.sysctls.filter((one) => !settings.test(one.path));
     return link;
   }
@@ -107,8 +107,4 @@ function findVethPeer(
 
 function isPair(sandboxNetns: NamespaceKey, interfaceName: string, port: string, nodeId: string): boolean {
   return port === portName(sandboxNetns, interfaceName) || port === gatewayPortName(nodeId, sandboxNetns);
-}
-
-function escapeForRegExp(text: string): string {
-  return text.replace(/[.*+?^${}()|[\]\\]/g, "\\$&");
 }

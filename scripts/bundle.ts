@@ -36,7 +36,7 @@ await build({
   outExtension: { ".js": ".cjs" },
   bundle: true,
   platform: "node",
-  target: "node20",
+  target: "node26",
   // As CommonJS, a bundle loads Node's own modules and koffi only when the code that imports them runs.
   format: "cjs",
   define: { "import.meta.dirname": "__dirname", "import.meta.filename": "__filename" },

@@ -32,7 +32,7 @@ case $mode in build | run | demo | migrate | ipvs | test | promises | soak | rep
   fail "tswarm runs on Linux, and this is $(uname -s): only \"npm run test:unit\" can run here"
 [ "$mode" = build ] || [ "$(id -u)" = 0 ] ||
   fail "must run as root to create namespaces and install packages: use sudo, or \"npm run test:unit\""
-command -v node >/dev/null || fail "node not found in PATH; install Node 20.19 or later"
+command -v node >/dev/null || fail "node not found in PATH; install Node 26 or later"
 command -v npm >/dev/null || fail "npm not found in PATH; it comes with Node"
 node scripts/setup/check-node.cjs
 

@@ -44,7 +44,7 @@ function compileChanges(): boolean {
   for (const { path, result } of changed) if (!path.endsWith(".ts")) cpSync(path, result);
   const entryPoints = changed.map(({ path }) => path).filter((path) => path.endsWith(".ts"));
   try {
-    buildSync({ entryPoints, outbase: ".", outdir: "build", target: "es2023", sourcemap: true, logLevel: "error" });
+    buildSync({ entryPoints, outbase: ".", outdir: "build", target: "node26", sourcemap: true, logLevel: "error" });
   } catch {
     // esbuild has printed the errors.
     process.exit(1);

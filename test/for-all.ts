@@ -1,6 +1,6 @@
 /** Property tests: a failure reports the smallest counterexample that fast-check finds. */
 import type { ExecutionContext } from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import "./seed.js";
 
 type Values = [unknown, ...unknown[]];
@@ -13,19 +13,23 @@ export function forAll<Ts extends Values>(
   t: ExecutionContext,
   arbitraries: Arbitraries<Ts>,
   property: Property<Ts>,
-): void;
+): Promise<void>;
 export function forAll<Ts extends Values>(
   t: ExecutionContext,
   arbitraries: Arbitraries<Ts>,
   parameters: fc.Parameters<NoInfer<Ts>>,
   property: Property<Ts>,
-): void;
-export function forAll<Ts extends Values>(
+): Promise<void>;
+export async function forAll<Ts extends Values>(
   t: ExecutionContext,
   arbitraries: Arbitraries<Ts>,
   ...check: [Property<Ts>] | [fc.Parameters<Ts>, Property<Ts>]
-): void {
+): Promise<void> {
   const [parameters, property] = check.length === 1 ? [{}, check[0]] : check;
-  const holds = fc.property<Ts>(...arbitraries, property as (...values: Ts) => boolean);
-  t.notThrows(() => fc.assert(holds, parameters));
+  // fast-check passes a context after the values, which a property with a default or a rest parameter must not get.
+  const holds = fc.property<Ts>(
+    ...arbitraries,
+    (...all) => property(...(all.slice(0, arbitraries.length) as Ts)) as boolean,
+  );
+  await t.notThrowsAsync(fc.assert(holds, parameters));
 }

@@ -1,5 +1,5 @@
 /** Gives fast-check the seed of the run. `npm test` uses one seed, so that its result depends on the code alone; every other run takes a new one. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { SEED } from "./chance.js";
 
 fc.configureGlobal({ seed: SEED });

@@ -106,7 +106,7 @@ export class StoreMember {
     const end = begun + seconds * 1000;
     await Promise.all(
       Array.from({ length: count }, async (_, writer) => {
-        for (let at = performance.now(); at < end; ) {
+        for (let at = performance.now(); at < end;) {
           await this.#replicated.store.update((tx) => tx.create("task", newTask(writer)));
           const now = performance.now();
           timesMs.push(now - at);

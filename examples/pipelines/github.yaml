@@ -25,7 +25,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v6
         with:
-          node-version: 22
+          node-version: 26
       # - uses: docker/setup-qemu-action@v3
       - name: Install tsctl
         env:

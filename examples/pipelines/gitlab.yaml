@@ -11,7 +11,7 @@
 # If the nodes have another architecture than the runner, such as arm64, Docker needs its buildx plugin, which is
 # installed below, and QEMU. Without QEMU a build fails with "exec format error". To get QEMU, enable the line below.
 deploy:
-  image: node:22-trixie
+  image: node:26-trixie
   services: [docker:28-dind]
   variables:
     DOCKER_HOST: tcp://docker:2376

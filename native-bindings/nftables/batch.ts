@@ -226,7 +226,7 @@ export class NftBatch {
   }
 
   #elements(verb: string, set: ElementTarget, elements: readonly SetElement[], command: number, flags: number): this {
-    for (let next = 0; next < elements.length; ) {
+    for (let next = 0; next < elements.length;) {
       const writer = this.#begin(verb, set, command, flags, set.name);
       writer.attrString(1, set.table).attrString(2, set.name);
       if (set.id !== undefined) writer.attrU32be(4, set.id);

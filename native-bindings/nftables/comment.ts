@@ -31,7 +31,7 @@ export function encodeComment(comment: string): Buffer {
  */
 export function decodeComment(userdata: Uint8Array | undefined): string | undefined {
   if (!userdata || userdata.length > USERDATA_MAX_BYTES) return undefined;
-  for (let at = 0; at + 2 <= userdata.length; ) {
+  for (let at = 0; at + 2 <= userdata.length;) {
     const length = userdata[at + 1]!;
     if (at + 2 + length > userdata.length) return undefined;
     if (userdata[at] === UDATA_RULE_COMMENT) {

@@ -86,7 +86,7 @@ export async function runKernelSuites(options: KernelRunOptions): Promise<Kernel
         long ? "export TSWARM_KERNEL_LONG=1" : "",
         `export TEST_FILES=${quote(files.join(" "))}`,
         options.joined ? `export NODE_OPTIONS="${THRIFTY_NODE}"` : "",
-        `${quote(process.execPath)} node_modules/ava/entrypoints/cli.mjs --tap --concurrency 1 --timeout ${SILENCE} >/run/share/tap`,
+        `${quote(process.execPath)} node_modules/ava/entrypoints/cli.js --tap --concurrency 1 --timeout ${SILENCE} >/run/share/tap`,
       ].join("\n"),
       share,
       project,

@@ -5,7 +5,6 @@
  */
 import { readFileSync } from "node:fs";
 import { relative } from "node:path";
-import { groupBy } from "../../src/async/get-or-add.js";
 
 const MEASURES = ["lines", "functions", "branches"] as const;
 type Counts = Readonly<Record<(typeof MEASURES)[number], { readonly total: number; readonly covered: number }>>;
@@ -22,7 +21,7 @@ function shares(files: readonly Counts[]): readonly string[] {
 }
 
 const { total, ...files } = JSON.parse(readFileSync(process.argv[2]!, "utf8")) as Record<string, Counts>;
-const folders = groupBy(Object.keys(files).sort(), (path) => relative(".", path).split("/", 2).join("/"));
+const folders = Map.groupBy(Object.keys(files).sort(), (path) => relative(".", path).split("/", 2).join("/"));
 console.log(row("folder", MEASURES));
 for (const [folder, paths] of folders) console.log(row(folder, shares(paths.map((path) => files[path]!))));
 console.log(row("all", shares([total!])));

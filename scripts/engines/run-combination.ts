@@ -59,7 +59,7 @@ function command({ combination, files, titles }: CombinationRun, ...flags: reado
     // Node would read the extra certificates at each of its starts, and no test leaves the machine.
     ...["env", "--unset=NODE_EXTRA_CA_CERTS", `PATH=${process.env.PATH}`, "TEST_SERIES=any"],
     ...[`TEST_ENGINE=${combination.release}`, `TEST_IMAGE_STORE=${combination.store}`],
-    ...[process.execPath, "node_modules/ava/entrypoints/cli.mjs", "--tap", ...flags],
+    ...[process.execPath, "node_modules/ava/entrypoints/cli.js", "--tap", ...flags],
     ...titles.map((title) => `--match=${title}`),
     ...files,
   ];

@@ -18,7 +18,7 @@ const OPTIONS = {
   bundle: true,
   platform: "node",
   format: "esm",
-  target: "node20",
+  target: "node26",
   outdir: JOINED,
   entryNames: "[name]",
   external: ["koffi", "ava"],

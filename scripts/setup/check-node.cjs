@@ -3,14 +3,11 @@
 
 /** @param {string} program the name with which the message begins */
 function checkNode(program) {
-  const [major, minor] = process.versions.node.split(".").map(Number);
-  // Versions 21.0 to 22.1 lack zlib.crc32().
-  if ((major === 20 && minor >= 19) || (major === 22 && minor >= 2) || major > 22) return;
-  const needed = major > 20 ? "22.2" : "20.19";
+  if (Number.parseInt(process.versions.node, 10) >= 26) return;
   console.error(`${program}: Node.js ${process.versions.node} is too old
-  tswarm needs Node.js ${needed} or later.
+  tswarm needs Node.js 26 or later.
   Install the LTS version from https://nodejs.org/en/download, and try again.
-  The package nodejs of Debian 12 and of Ubuntu 24.04 is too old.`);
+  The package nodejs of Debian and of Ubuntu is too old.`);
   process.exit(1);
 }
 

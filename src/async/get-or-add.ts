@@ -14,13 +14,6 @@ export function getOrAdd<Key, Value>(map: Entries<Key, Value>, key: Key, make: (
   return value;
 }
 
-/** Groups items by a key, in their order, as `Map.groupBy` does from Node 21 on. */
-export function groupBy<Key, Item>(items: Iterable<Item>, keyOf: (item: Item) => Key): Map<Key, Item[]> {
-  const groups = new Map<Key, Item[]>();
-  for (const item of items) getOrAdd(groups, keyOf(item), () => []).push(item);
-  return groups;
-}
-
 /** Removes an id from its group, and the group once it is empty. */
 export function dropFromGroup(groups: Map<string, Set<string> | Map<string, unknown>>, key: string, id: string): void {
   const group = groups.get(key);

@@ -78,7 +78,7 @@ async function throwIfReset(socket: Socket): Promise<void> {
 /** Adds what waits in the kernel to a large part, up to a whole message. */
 async function withWaiting(socket: Socket, first: Buffer): Promise<Buffer> {
   const parts = [first];
-  for (let bytes = first.length; parts.at(-1)!.length >= BULK_BYTES && bytes < MESSAGE_BYTES; ) {
+  for (let bytes = first.length; parts.at(-1)!.length >= BULK_BYTES && bytes < MESSAGE_BYTES;) {
     await nextTurn();
     const part: Buffer | null = socket.read();
     if (!part) break;

@@ -1,6 +1,6 @@
 /** The entry point of the diagnosis: runs all rules on a snapshot, and joins problems with one cause. It is pure. */
 
-import { getOrAdd, groupBy } from "../async/get-or-add.js";
+import { getOrAdd } from "../async/get-or-add.js";
 import { nameList } from "../operations/name-list.js";
 import { byName } from "../operations/objects.js";
 import type { ClusterSnapshot } from "../operations/snapshot/cluster-snapshot.js";
@@ -103,7 +103,7 @@ function networkProblem(subject: Subject, effects: readonly ServiceProblem[]): P
 
 /** Makes one problem of the same fault on many nodes, with the cause and the command of the worst. */
 export function joinAlike(ofNodes: readonly Problem[]): readonly Problem[] {
-  return [...groupBy(ofNodes, ({ kind }) => kind)].flatMap(([kind, problems]) => {
+  return [...Map.groupBy(ofNodes, ({ kind }) => kind)].flatMap(([kind, problems]) => {
     if (problems.length <= MAX_ALIKE) return problems;
     const first = worstFirst(problems)[0]!;
     const key = `cluster/${kind.slice("node-".length)}`;

@@ -1,12 +1,6 @@
 /** What a feature is needed for. One load balancer is enough, and so is one packet filter. */
 export type Need =
-  | "all nodes"
-  | "load balancer"
-  | "packet filter"
-  | "process tasks"
-  | "limits"
-  | "encrypted networks"
-  | "optional";
+  "all nodes" | "load balancer" | "packet filter" | "process tasks" | "limits" | "encrypted networks" | "optional";
 
 /** The result of one check of this host. */
 export interface Check {

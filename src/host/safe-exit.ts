@@ -3,8 +3,7 @@
  * them may be waiting for a garbage collection that only the main thread can start: https://github.com/nodejs/node/issues/64274.
  */
 
-// Node.js 20 has no such compiler.
-if (!process.versions.node.startsWith("20.") && process.getBuiltinModule("node:worker_threads").isMainThread) {
+if (process.getBuiltinModule("node:worker_threads").isMainThread) {
   const { setFlagsFromString } = process.getBuiltinModule("node:v8");
   // This compiler is busy during the whole of a short run. Code caches do not depend on the option.
   setFlagsFromString("--no-concurrent-sparkplug");

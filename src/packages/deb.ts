@@ -44,7 +44,7 @@ export async function writeDeb(
 /** @returns the parts by their names, without one that is cut off */
 export function readDeb(file: Buffer): Map<string, Buffer> {
   const members = new Map<string, Buffer>();
-  for (let at = DEB_MAGIC.length; ; ) {
+  for (let at = DEB_MAGIC.length; ;) {
     const header = file.toString("latin1", at, at + HEADER_BYTES);
     const size = Number.parseInt(header.slice(48, 58), 10);
     at += HEADER_BYTES;

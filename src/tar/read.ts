@@ -49,7 +49,7 @@ export function readTarFile(file: FileHandle, failure: TarFailure): AsyncGenerat
 
 async function* entries(readAt: ReadAt, failure: TarFailure): AsyncGenerator<TarEntry> {
   async function* parts(start: number, size: number): AsyncGenerator<Buffer> {
-    for (let at = start; at < start + size; ) {
+    for (let at = start; at < start + size;) {
       const part = await readAt(at, start + size - at);
       if (part.length === 0) throw failure("is cut short");
       at += part.length;
@@ -62,7 +62,7 @@ async function* entries(readAt: ReadAt, failure: TarFailure): AsyncGenerator<Tar
     return Buffer.concat(all);
   };
   let extended: Extended = {};
-  for (let at = 0; ; ) {
+  for (let at = 0; ;) {
     const block = await whole(at, BLOCK_BYTES);
     if (block.every((byte) => byte === 0)) return;
     const header = parseHeader(block);
@@ -117,7 +117,7 @@ const EXTENSIONS = new Map<string, (text: string) => Extended | undefined>([
 /** A record is "LENGTH KEY=VALUE\n". The value may have line feeds, so only the length tells its end. */
 function parsePax(text: string): Extended | undefined {
   const extended: Extended = {};
-  for (let rest = text; rest !== ""; ) {
+  for (let rest = text; rest !== "";) {
     const [start, length, key] = /^(\d+) ([^=]+)=/.exec(rest) ?? [];
     if (start === undefined || Number(length) <= start.length) return undefined;
     const value = rest.slice(start.length, Number(length) - 1);

@@ -1,6 +1,6 @@
 /** Tests that the hand-written log codec encodes and decodes as the generated one does. */
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   LogBrokerService,
   LogMessage,
@@ -26,10 +26,10 @@ const line = fc
   .map((fields) => LogMessage.fromPartial(fields));
 const lines = fc.array(line, { maxLength: 20 });
 
-test("published log messages are encoded and decoded exactly as by the generated codec", (t) => {
+test("published log messages are encoded and decoded exactly as by the generated codec", async (t) => {
   const ours = LOG_SERVICES.broker.publishLogs;
   const theirs = LogBrokerService.publishLogs;
-  forAll(t, [id, lines, fc.boolean()], (subscriptionId, messages, close) => {
+  await forAll(t, [id, lines, fc.boolean()], (subscriptionId, messages, close) => {
     const message = PublishLogsMessage.fromPartial({ subscriptionId, messages, close });
     const bytes = theirs.requestSerialize(message);
     t.deepEqual(ours.requestSerialize(message), bytes);
@@ -37,17 +37,17 @@ test("published log messages are encoded and decoded exactly as by the generated
   });
 });
 
-test("subscribed log messages are encoded and decoded exactly as by the generated codec", (t) => {
+test("subscribed log messages are encoded and decoded exactly as by the generated codec", async (t) => {
   const ours = LOG_SERVICES.reader.subscribeLogs;
   const theirs = LogsService.subscribeLogs;
-  forAll(t, [lines], (messages) => {
+  await forAll(t, [lines], (messages) => {
     const bytes = theirs.responseSerialize({ messages });
     t.deepEqual(ours.responseSerialize({ messages }), bytes);
     t.deepEqual(ours.responseDeserialize(bytes), theirs.responseDeserialize(bytes));
   });
 });
 
-test("bytes that are cut or damaged are read, or refused, as by the generated codec", (t) => {
+test("bytes that are cut or damaged are read, or refused, as by the generated codec", async (t) => {
   const ours = LOG_SERVICES.broker.publishLogs;
   const theirs = LogBrokerService.publishLogs;
   const outcome = (read: (bytes: Buffer) => unknown, bytes: Buffer) => {
@@ -57,7 +57,7 @@ test("bytes that are cut or damaged are read, or refused, as by the generated co
       return "refused";
     }
   };
-  forAll(t, [fc.array(line, { minLength: 1, maxLength: 3 }), fc.nat(), fc.nat(255)], (messages, at, value) => {
+  await forAll(t, [fc.array(line, { minLength: 1, maxLength: 3 }), fc.nat(), fc.nat(255)], (messages, at, value) => {
     const bytes = theirs.requestSerialize(PublishLogsMessage.fromPartial({ subscriptionId: "s", messages }));
     const cut = bytes.subarray(0, at % bytes.length);
     t.deepEqual(outcome(ours.requestDeserialize, cut), outcome(theirs.requestDeserialize, cut));

@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { PriorityQueue } from "../../src/async/priority-queue.js";
 import { forAll } from "../for-all.js";
 
@@ -14,8 +14,8 @@ const command = fc.oneof(
   fc.record({ kind: fc.constant("put back" as const), by: fc.nat(30) }),
 );
 
-test("whatever is pushed, popped and put back, the least item is on top", (t) => {
-  forAll(t, [fc.array(fc.nat(30)), fc.array(command, { maxLength: 100 })], (ranks, commands) => {
+test("whatever is pushed, popped and put back, the least item is on top", async (t) => {
+  await forAll(t, [fc.array(fc.nat(30)), fc.array(command, { maxLength: 100 })], (ranks, commands) => {
     const first = ranks.map((rank) => ({ rank }));
     const queue = new PriorityQueue<Item>(isBefore, first);
     const model = new Set<Item>(first);

@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { TimerQueue } from "../../src/async/timer-queue.js";
 import { forAll } from "../for-all.js";
 
@@ -29,13 +29,13 @@ test("a deleted timer does not fire, and can be set again", (t) => {
   t.is(timers.nextMs, undefined);
 });
 
-test("timers do what a sorted list does", (t) => {
+test("timers do what a sorted list does", async (t) => {
   const command = fc.oneof(
     fc.record({ deleted: fc.constantFrom("a", "b", "c") }),
     fc.record({ name: fc.constantFrom("a", "b", "c", "d", "e", "f"), atMs: fc.nat(50) }),
     fc.record({ untilMs: fc.nat(50) }),
   );
-  forAll(t, [fc.array(command, { maxLength: 60 })], (commands) => {
+  await forAll(t, [fc.array(command, { maxLength: 60 })], (commands) => {
     const timers = new TimerQueue<string, string>();
     const model = new Map<string, number>();
     for (const one of commands) {

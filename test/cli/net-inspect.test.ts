@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ItemState, NodeObservation } from "../../src/api/generated/tswarm/v1/link.js";
 import { observationJson } from "../../src/cli/net/inspect.js";
 import { networkUse } from "../../src/cli/net/list.js";
@@ -118,14 +118,14 @@ test("names stand for ids in places and paths, not in keys", (t) => {
   t.regex(text, new RegExp(`! +namespace +network shop +tsw-net-${SHOP.id} +want`));
 });
 
-test("long values are cut so that their difference stays in sight", (t) => {
+test("long values are cut so that their difference stays in sight", async (t) => {
   t.deepEqual(contrast("a=1", "a=2", 60), ["a=1", "a=2"]);
   const head = `${"type=vxlan up=true ".repeat(5)}`;
   t.deepEqual(contrast(`${head}mtu=1450 x=1`, `${head}mtu=1400 x=1`, 20), ["…mtu=1450 x=1", "…mtu=1400 x=1"]);
   t.deepEqual(contrast(`${head}mtu=1450`, "", 20), ["type=vxlan up=true …", ""]);
   t.deepEqual(contrast("x".repeat(30), "y".repeat(30), 10), [`${"x".repeat(9)}…`, `${"y".repeat(9)}…`]);
   t.deepEqual(contrast("x".repeat(30), "x".repeat(31), Number.POSITIVE_INFINITY), ["x".repeat(30), "x".repeat(31)]);
-  forAll(
+  await forAll(
     t,
     [fc.string({ maxLength: 80 }), fc.string({ maxLength: 80 }), fc.integer({ min: 2, max: 40 })],
     (a, b, cells) => {

@@ -3,7 +3,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { UsageError } from "../../src/cli/failure.js";
 import { parseAddressIn, parseCidr, parseHost, parseSubnet } from "../../src/cli/values/address.js";
 import {
@@ -77,10 +77,14 @@ accepts(
   ["", "10", "s", ".s", "10 s", "-1s", "+1s", "1d", "1m30", "1e3s", "9999999999h", "ten"],
 );
 
-test("a duration that is written is read back", (t) => {
-  forAll(t, [fc.integer({ min: 0, max: 10 ** 9 }), fc.integer({ min: 0, max: 999_999_999 })], (seconds, nanos) => {
-    t.deepEqual(parseDuration(formatDuration({ seconds, nanos }), "--flag"), { seconds, nanos });
-  });
+test("a duration that is written is read back", async (t) => {
+  await forAll(
+    t,
+    [fc.integer({ min: 0, max: 10 ** 9 }), fc.integer({ min: 0, max: 999_999_999 })],
+    (seconds, nanos) => {
+      t.deepEqual(parseDuration(formatDuration({ seconds, nanos }), "--flag"), { seconds, nanos });
+    },
+  );
 });
 
 test("durations in milliseconds round up: a limit is never cut to nothing", (t) => {

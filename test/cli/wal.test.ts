@@ -138,7 +138,10 @@ test("a locked log shows only its structure, and its entries with the unlock key
   writeFileSync(keyFile, formatUnlockKey(Buffer.alloc(32, 4)));
   const wrong = await wal(folder, "--unlock-key-file", keyFile);
   t.is(wrong.status, 1);
-  t.regex(wrong.stderr, /^tsctl: \S+ is locked with a different unlock key\n.* --unlock-key-file\.\n\n.* tsctl unlock-key\n$/);
+  t.regex(
+    wrong.stderr,
+    /^tsctl: \S+ is locked with a different unlock key\n.* --unlock-key-file\.\n\n.* tsctl unlock-key\n$/,
+  );
 });
 
 test("a folder without a log is one clear message", async (t) => {

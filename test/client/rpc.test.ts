@@ -10,7 +10,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { status } from "@grpc/grpc-js";
 import anyTest, { type TestFn } from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Channel } from "../../src/client/rpc/channel.js";
 import { CallFailure, ConnectError } from "../../src/client/rpc/errors.js";
 import { readMessage, writeMessage } from "../../src/client/rpc/framing.js";
@@ -41,7 +41,7 @@ async function channelTo(
   const server: Http2SecureServer = createSecureServer({ cert: certificatePem, key: keyPem });
   const sessions = new Set<{ destroy(): void }>();
   server.on("session", (session) => void sessions.add(session));
-  server.on("stream", (stream) => {
+  server.on("stream", (stream: ServerHttp2Stream) => {
     stream.on("error", () => undefined);
     answer(stream);
   });
@@ -193,8 +193,8 @@ test("a server's error message arrives intact, whatever characters it has", asyn
   t.is((await tsctl(peer, "node", "ls")).stderr, 'tsctl: nöde "ä" at 100 % is not there\n');
 });
 
-test("framing round-trips a message, and rejects anything but one complete message", (t) => {
-  forAll(t, [fc.uint8Array({ maxLength: 300 }), fc.nat(310)], (message, at) => {
+test("framing round-trips a message, and rejects anything but one complete message", async (t) => {
+  await forAll(t, [fc.uint8Array({ maxLength: 300 }), fc.nat(310)], (message, at) => {
     const frame = writeMessage(message);
     t.deepEqual(readMessage(frame), Buffer.from(message));
     if (at < frame.length) t.is(readMessage(frame.subarray(0, at)), undefined);

@@ -35,7 +35,7 @@ function captured(cluster: Cluster, host: string, work: () => void): string {
     bind(fd, address);
     work();
     const frame = Buffer.alloc(65_536);
-    for (let frames = ""; ; ) {
+    for (let frames = ""; ;) {
       const bytes = recv(fd, frame, MSG_DONTWAIT);
       if (bytes === undefined) return frames;
       frames += frame.toString("latin1", 0, bytes);

@@ -1,7 +1,7 @@
 /** Values are hidden only in free text, so a variable that holds one of our own words changes no problem. */
 import assert from "node:assert/strict";
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { pullFailure } from "../../src/agent/images/pull-failure.js";
 import { describeExit } from "../../src/agent/runtime/exit-status.js";
 import type { Service, Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
@@ -94,13 +94,13 @@ function outline(snapshot: ClusterSnapshot): readonly unknown[] {
   });
 }
 
-test("no word of a message, as the value of a variable, changes a problem's kind, command or privacy", (t) => {
+test("no word of a message, as the value of a variable, changes a problem's kind, command or privacy", async (t) => {
   const cases = fc.constantFrom(...FAULTS).chain(([slot, err]) => {
     const { text, output = "" } = splitOutput(err);
     const values = fc.array(fc.constantFrom(...runsOf(text, 4), ...runsOf(output, 1)), { minLength: 1, maxLength: 6 });
     return fc.record({ slot: fc.constant(slot), err: fc.constant(err), values });
   });
-  forAll(t, [cases], { numRuns: 500 }, ({ slot, err, values }) => {
+  await forAll(t, [cases], { numRuns: 500 }, ({ slot, err, values }) => {
     const expected = outline(clusterOf(slot, err, []));
     const snapshot = clusterOf(slot, err, values);
     assert.deepEqual(outline(snapshot), expected);
@@ -108,9 +108,9 @@ test("no word of a message, as the value of a variable, changes a problem's kind
   });
 });
 
-test("a value that a program prints is hidden, although it is one of our own words", (t) => {
+test("a value that a program prints is hidden, although it is one of our own words", async (t) => {
   const words = FAULTS.flatMap(([, err]) => runsOf(err, 2)).filter((run) => run.length > 4);
-  forAll(t, [fc.constantFrom(...words)], { numRuns: 300 }, (value) => {
+  await forAll(t, [fc.constantFrom(...words)], { numRuns: 300 }, (value) => {
     const snapshot = clusterOf(restarting, unhealthyText(3, { status: 1, output: `<${value}>` }, 1000), [value]);
     for (const seen of [snapshot, viewerSnapshot(snapshot)]) {
       assert.equal(findProblems(seen, NOW_MS).find(({ output }) => output)?.output, "<(hidden)>");

@@ -1,6 +1,6 @@
 /** Tests JSON with 64-bit integers. */
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { jsonText, parseJson } from "../../src/engine-api/json.js";
 import { forAll } from "../for-all.js";
 
@@ -22,10 +22,10 @@ for (const [text, value] of READ) {
   });
 }
 
-test("any value comes back as it was written", (t) => {
+test("any value comes back as it was written", async (t) => {
   const wide = fc.bigInt({ min: 2n ** 53n, max: 2n ** 64n - 1n });
   const value = fc.array(fc.oneof(wide, fc.string(), fc.integer(), fc.dictionary(fc.string(), wide)));
-  forAll(t, [value], { seed: 27 }, (one) => jsonText(parseJson(jsonText(one))) === jsonText(one));
+  await forAll(t, [value], { seed: 27 }, (one) => jsonText(parseJson(jsonText(one))) === jsonText(one));
 });
 
 test("deep nesting is refused, but brackets in a string are none", (t) => {

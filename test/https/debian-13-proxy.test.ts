@@ -5,7 +5,7 @@ import test from "ava";
 import { parseTap } from "../../scripts/bed/tap.js";
 import { BUILD } from "../../scripts/fabric/programs.js";
 
-const AVA = ["node_modules/ava/entrypoints/cli.mjs", "--tap", "--timeout=5m"];
+const AVA = ["node_modules/ava/entrypoints/cli.js", "--tap", "--timeout=5m"];
 const FILES = "build/test/agent/ingress/haproxy/**/*.test.js";
 
 test("the proxy's tests pass with HAProxy 3.0", (t) => {

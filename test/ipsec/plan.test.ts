@@ -1,6 +1,6 @@
 /** Tests IPsec plans against a model of how the kernel identifies associations, selects one for sending, and rejects requests. */
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { REQUEST_ID } from "../../ipsec/identity.js";
 import { type IpsecStep, type ObservedIpsec, planIpsec, policyKey } from "../../ipsec/plan.js";
 import { spiOf } from "../../ipsec/spi.js";
@@ -118,8 +118,8 @@ const ANY_PEERS = fc.uniqueArray(
   { selector: ({ address }) => address, maxLength: 6 },
 );
 
-test("one pass converges from any initial state", (t) => {
-  forAll(t, [fc.array(ANY_PEERS, { minLength: 1, maxLength: 6 })], { numRuns: 200 }, (turns) => {
+test("one pass converges from any initial state", async (t) => {
+  await forAll(t, [fc.array(ANY_PEERS, { minLength: 1, maxLength: 6 })], { numRuns: 200 }, (turns) => {
     const kernel = new ModelKernel();
     for (const peers of turns) {
       const wanted = wantedOf(peers.map(({ address, tags }) => peer(address, tags[0]!, tags)));

@@ -5,7 +5,7 @@
  *
  * `IPSEC_SERIES=seed:steps` repeats or lengthens it.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { inNamespace } from "../../netns/namespace.js";
 import { kernelTest } from "../kernel/kernel-test.js";
 import { flushPolicies, flushRules, flushStates } from "./flush.js";
@@ -77,7 +77,7 @@ const HAPPENINGS: Readonly<Record<string, Happening>> = {
 kernelTest(
   `${STEPS} random steps (seed ${SEED}): the wire sees no datagram in the clear`,
   { needs: ["esp", "xfrm-interface", "nftables", "vxlan", "bridge"], long: true },
-  (t) => {
+  async (t) => {
     const wire = new Wire(HOSTS + 1);
     t.teardown(() => wire.remove());
     const hosts = wire.hosts.slice(0, HOSTS);
@@ -88,7 +88,7 @@ kernelTest(
       return wire.exchange(hosts);
     };
     for (const member of all) look(member, all);
-    const steps = fc.sample(fc.tuple(fc.constantFrom(...Object.keys(HAPPENINGS)), fc.nat({ max: HOSTS - 1 })), {
+    const steps = await fc.sample(fc.tuple(fc.constantFrom(...Object.keys(HAPPENINGS)), fc.nat({ max: HOSTS - 1 })), {
       seed: SEED,
       numRuns: STEPS,
     });

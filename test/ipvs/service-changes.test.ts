@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { serviceChanges } from "../../ipvs/service-changes.js";
 import { forAll } from "../for-all.js";
 import { A, B, TCP80, web } from "./services.js";
@@ -77,12 +77,12 @@ for (const { title, before, after, removed, added, changed } of tables) {
   });
 }
 
-test("the computed changes turn any list of services into any other", (t) => {
+test("the computed changes turn any list of services into any other", async (t) => {
   const service = fc.tuple(fc.integer({ min: 300, max: 309 }), fc.constantFrom(A, B));
   const list = fc
     .uniqueArray(service, { selector: ([mark]) => mark, maxLength: 10 })
     .map((entries) => entries.map(([mark, address]) => web(mark, { [address]: 1 })));
-  forAll(t, [list, list], (before, after) => {
+  await forAll(t, [list, list], (before, after) => {
     const { removed, added, changed } = serviceChanges(before, after);
     const result = new Map(before.map((entry) => [entry.id, entry]));
     for (const { id } of removed) result.delete(id);

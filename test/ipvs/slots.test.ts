@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { VirtualService } from "../../ipvs/load-balancer.js";
 import { inNamespaceOrder, SLOTS_TARGET, slotCounts, slotsAfter, slotsOf } from "../../ipvs/slots.js";
 import { forAll } from "../for-all.js";
@@ -33,8 +33,8 @@ const weights = fc
   .array(weight, { maxLength: 40 })
   .map((list) => Object.fromEntries(list.map((value, index) => [`10.1.0.${index + 1}`, value])));
 
-test("every eligible destination has its share of a bounded row, however the list is ordered", (t) => {
-  forAll(t, [weights], (shares) => {
+test("every eligible destination has its share of a bounded row, however the list is ordered", async (t) => {
+  await forAll(t, [weights], (shares) => {
     const service = web(300, shares);
     const row = slotsOf(service);
     const eligible = service.destinations.filter((destination) => destination.weight > 0);
@@ -74,8 +74,8 @@ test("namespaces begin with different destinations", (t) => {
 
 const hashed = (weights: Readonly<Record<string, number>>) => slotsOf(web(300, weights, { algorithm: "source-hash" }));
 
-test("source hash: a destination that goes moves only its own slots, and the order of the list does not matter", (t) => {
-  forAll(t, [fc.uniqueArray(fc.ipV4(), { minLength: 2, maxLength: 16 })], { numRuns: 30 }, (addresses) => {
+test("source hash: a destination that goes moves only its own slots, and the order of the list does not matter", async (t) => {
+  await forAll(t, [fc.uniqueArray(fc.ipV4(), { minLength: 2, maxLength: 16 })], { numRuns: 30 }, (addresses) => {
     const row = (list: readonly string[]) => hashed(Object.fromEntries(list.map((address) => [address, 1])));
     const all = row(addresses);
     const rest = row(addresses.slice(1));
@@ -98,9 +98,9 @@ const ofHosts = (hosts: readonly number[], sourceAddress = "10.0.0.9"): VirtualS
   virtual: { address: "10.0.1.250", sourceAddress },
 });
 
-test("a changed row has each destination once, and each that comes or goes changes two slots at most", (t) => {
+test("a changed row has each destination once, and each that comes or goes changes two slots at most", async (t) => {
   const hosts = fc.uniqueArray(fc.integer({ min: 1, max: 40 }), { maxLength: 40 });
-  forAll(t, [hosts, hosts], (before, after) => {
+  await forAll(t, [hosts, hosts], (before, after) => {
     const old = slotsOf(ofHosts(before));
     const row = slotsAfter(old, ofHosts(after));
     t.deepEqual(row.toSorted(), slotsOf(ofHosts(after)).toSorted());

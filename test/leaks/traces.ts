@@ -46,7 +46,7 @@ export function processesOf(mark: string): string[] {
 
 function ancestors(pid: number): Set<number> {
   const found = new Set<number>();
-  for (let at = pid; at > 0 && !found.has(at); ) {
+  for (let at = pid; at > 0 && !found.has(at);) {
     found.add(at);
     // The name in parentheses may hold spaces and parentheses: the parent's id is the second field behind the last one.
     const stat = readFileSync(`/proc/${at}/stat`, "latin1");

@@ -1,6 +1,6 @@
 /** Tests the checker with histories of a real atomic object, with mutants of them, and against trying all orders. */
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { forAll } from "../for-all.js";
 import { checkLinearizable } from "./check.js";
 import type { Operation } from "./history.js";
@@ -99,16 +99,16 @@ function someOrderFits(operations: readonly RegisterOperation[]): boolean {
   return go(null, operations);
 }
 
-test("histories of an atomic register are accepted, whatever was lost", (t) => {
-  forAll(t, [fc.array(asked, { maxLength: 120 })], { numRuns: 300 }, (steps) => {
+test("histories of an atomic register are accepted, whatever was lost", async (t) => {
+  await forAll(t, [fc.array(asked, { maxLength: 120 })], { numRuns: 300 }, (steps) => {
     const verdict = checkLinearizable(registerModel, ofAtomicRegister(steps));
     t.true(verdict.ok, verdict.ok ? "" : verdict.text);
   });
 });
 
-test("a read of a value that was overwritten before its call is found", (t) => {
+test("a read of a value that was overwritten before its call is found", async (t) => {
   let mutants = 0;
-  forAll(t, [fc.array(asked, { minLength: 10, maxLength: 80 }), fc.nat()], { numRuns: 300 }, (steps, pick) => {
+  await forAll(t, [fc.array(asked, { minLength: 10, maxLength: 80 }), fc.nat()], { numRuns: 300 }, (steps, pick) => {
     const operations = ofAtomicRegister(
       steps.map((step) => ({ ...step, kind: step.kind === "cas" ? "write" : step.kind })),
     );
@@ -131,7 +131,7 @@ test("a read of a value that was overwritten before its call is found", (t) => {
   t.true(mutants > 50, `${mutants} mutants`);
 });
 
-test("on short histories of any kind the search agrees with trying all orders", (t) => {
+test("on short histories of any kind the search agrees with trying all orders", async (t) => {
   const outputs: fc.Arbitrary<RegisterOperation> = fc
     .record({
       kind: fc.constantFrom("read", "write", "cas"),
@@ -165,7 +165,7 @@ test("on short histories of any kind the search agrees with trying all orders", 
       };
     });
   const answers = { yes: 0, no: 0 };
-  forAll(t, [fc.array(outputs, { maxLength: 7 })], { numRuns: 20_000 }, (operations) => {
+  await forAll(t, [fc.array(outputs, { maxLength: 7 })], { numRuns: 20_000 }, (operations) => {
     const expected = someOrderFits(operations);
     t.is(checkLinearizable(registerModel, operations).ok, expected);
     answers[expected ? "yes" : "no"]++;

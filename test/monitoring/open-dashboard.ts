@@ -2,7 +2,6 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import type { ExecutionContext } from "ava";
 import type { BrowserContextOptions } from "playwright-core";
 import type { Cluster } from "../../scripts/fabric/cluster.js";
 import { BUILD } from "../../src/host/installation.js";
@@ -10,7 +9,7 @@ import { launchBrowser, openLink, type Tab } from "../dashboard/browser/browser.
 
 /** Opens the link that `tsctl dashboard --read-only` prints on the first manager. */
 export async function openDashboard(
-  t: Pick<ExecutionContext, "teardown">,
+  t: { teardown(step: () => void | Promise<void>): void },
   cluster: Cluster,
   options?: BrowserContextOptions,
 ): Promise<Tab> {

@@ -1,6 +1,6 @@
 import { isIPv4, isIPv6 } from "node:net";
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   bytesToIp,
   bytesToMac,
@@ -11,11 +11,11 @@ import {
 } from "../../native-bindings/address-text.js";
 import { forAll } from "../for-all.js";
 
-test("IPv4 addresses as numbers", (t) => {
+test("IPv4 addresses as numbers", async (t) => {
   t.is(parseIpv4("10.0.1.4"), 0x0a000104);
   t.is(parseIpv4("255.255.255.255"), 0xffffffff);
   t.is(formatIpv4(0xc0a8380c), "192.168.56.12");
-  forAll(t, [fc.ipV4()], (text) => formatIpv4(parseIpv4(text)) === text);
+  await forAll(t, [fc.ipV4()], (text) => formatIpv4(parseIpv4(text)) === text);
 });
 
 for (const text of [
@@ -36,10 +36,10 @@ for (const text of [
   });
 }
 
-test("what is an IPv4 address agrees with node:net on text close to one", (t) => {
+test("what is an IPv4 address agrees with node:net on text close to one", async (t) => {
   const part = fc.oneof(fc.nat(300).map(String), fc.constantFrom("", "0", "00", "007", "-1", " 1", "1e1"));
   const text = fc.array(part, { minLength: 3, maxLength: 5 }).map((parts) => parts.join("."));
-  forAll(t, [text], (candidate) => accepts(() => parseIpv4(candidate)) === isIPv4(candidate));
+  await forAll(t, [text], (candidate) => accepts(() => parseIpv4(candidate)) === isIPv4(candidate));
 });
 
 /** RFC 5952, section 4, and inet_ntop's form of mapped addresses. */
@@ -61,18 +61,18 @@ for (const [given, canonical] of CANONICAL) {
   });
 }
 
-test("IPv6 addresses round-trip through text", (t) => {
+test("IPv6 addresses round-trip through text", async (t) => {
   const sparse = fc.array(fc.constantFrom(0, 0, 0, 1, 255), { minLength: 16, maxLength: 16 });
-  forAll(t, [fc.oneof(sparse, fc.array(fc.nat(255), { minLength: 16, maxLength: 16 }))], (numbers) => {
+  await forAll(t, [fc.oneof(sparse, fc.array(fc.nat(255), { minLength: 16, maxLength: 16 }))], (numbers) => {
     const bytes = Buffer.from(numbers);
     return isIPv6(bytesToIp(bytes)) && ipToBytes(bytesToIp(bytes)).equals(bytes);
   });
 });
 
-test("what is an IPv6 address agrees with node:net on text close to one", (t) => {
+test("what is an IPv6 address agrees with node:net on text close to one", async (t) => {
   const part = fc.constantFrom("", "0", "1", "ffff", "12345", "g", "1.2.3.4", "::");
   const text = fc.array(part, { minLength: 2, maxLength: 9 }).map((parts) => parts.join(":"));
-  forAll(t, [text], { numRuns: 2000 }, (candidate) => accepts(() => ipToBytes(candidate)) === isIPv6(candidate));
+  await forAll(t, [text], { numRuns: 2000 }, (candidate) => accepts(() => ipToBytes(candidate)) === isIPv6(candidate));
 });
 
 test("MAC addresses", (t) => {

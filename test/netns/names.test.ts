@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { namespaceName, namespacePrefix, orphanedNamespaces, parseNamespaceName } from "../../netns/names.js";
 import { forAll } from "../for-all.js";
 
@@ -11,10 +11,10 @@ test("a name tells node, kind and id", (t) => {
   t.true(namespaceName(NODE, "box", "a").startsWith(namespacePrefix(NODE)));
 });
 
-test("every name that is made can be read", (t) => {
+test("every name that is made can be read", async (t) => {
   const word = fc.string({ unit: fc.constantFrom(..."abz09"), minLength: 1, maxLength: 12 });
   const id = fc.string({ unit: fc.constantFrom(..."abz09-_."), minLength: 1, maxLength: 64 });
-  forAll(t, [word, id], (kind, value) => {
+  await forAll(t, [word, id], (kind, value) => {
     t.deepEqual(parseNamespaceName(namespaceName(NODE, kind, value)), { node: "n1k8c2vx", kind, id: value });
   });
 });

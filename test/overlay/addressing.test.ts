@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { bytesToIp, formatIpv4, ipToBytes } from "../../native-bindings/address-text.js";
 import { inSubnet, parsePrefix, readIpv4 } from "../../overlay/ipv4.js";
 import { isSubnetAddress6, parsePrefix6 } from "../../overlay/ipv6.js";
@@ -60,8 +60,8 @@ test("the MTU is the underlay's less the overhead", (t) => {
   t.throws(() => overlayMtu({ family: 4, mtu: 100 }), { message: /leaves 50 bytes/ });
 });
 
-test("addresses and prefixes are read strictly", (t) => {
-  forAll(t, [fc.nat(0xffffffff)], (value) => readIpv4(formatIpv4(value)) === value);
+test("addresses and prefixes are read strictly", async (t) => {
+  await forAll(t, [fc.nat(0xffffffff)], (value) => readIpv4(formatIpv4(value)) === value);
   for (const bad of ["", "1.2.3", "1.2.3.4.5", "1.2.3.256", "01.2.3.4", "1.2.3.4 ", "::1", "1.2.3.-4"]) {
     t.is(readIpv4(bad), undefined, bad);
   }
@@ -76,19 +76,23 @@ test("addresses and prefixes are read strictly", (t) => {
   t.true(inSubnet("200.0.2.4", "0.0.0.0/0"));
 });
 
-test("IPv6 addresses and prefixes are read as RFC 5952 writes them, and only those that a subnet can give", (t) => {
+test("IPv6 addresses and prefixes are read as RFC 5952 writes them, and only those that a subnet can give", async (t) => {
   const group = fc.integer({ min: 0, max: 0xffff });
-  forAll(t, [fc.array(group, { minLength: 7, maxLength: 7 }), fc.integer({ min: 0, max: 128 })], (rest, length) => {
-    const bytes = Buffer.alloc(16);
-    for (const [index, value] of [0xfd00, ...rest].entries()) bytes.writeUInt16BE(value, index * 2);
-    const address = bytesToIp(bytes);
-    t.true(isSubnetAddress6(address), address);
-    const { subnet, ...own } = parsePrefix6(`${address}/${length}`)!;
-    t.deepEqual(own, { address, length });
-    const value = BigInt(`0x${bytes.toString("hex")}`);
-    const kept = ((value >> BigInt(128 - length)) << BigInt(128 - length)).toString(16).padStart(32, "0");
-    t.is(subnet, `${bytesToIp(Buffer.from(kept, "hex"))}/${length}`);
-  });
+  await forAll(
+    t,
+    [fc.array(group, { minLength: 7, maxLength: 7 }), fc.integer({ min: 0, max: 128 })],
+    (rest, length) => {
+      const bytes = Buffer.alloc(16);
+      for (const [index, value] of [0xfd00, ...rest].entries()) bytes.writeUInt16BE(value, index * 2);
+      const address = bytesToIp(bytes);
+      t.true(isSubnetAddress6(address), address);
+      const { subnet, ...own } = parsePrefix6(`${address}/${length}`)!;
+      t.deepEqual(own, { address, length });
+      const value = BigInt(`0x${bytes.toString("hex")}`);
+      const kept = ((value >> BigInt(128 - length)) << BigInt(128 - length)).toString(16).padStart(32, "0");
+      t.is(subnet, `${bytesToIp(Buffer.from(kept, "hex"))}/${length}`);
+    },
+  );
   t.deepEqual(parsePrefix6("fd00:1::4/64"), { address: "fd00:1::4", length: 64, subnet: "fd00:1::/64" });
   t.is(parsePrefix6("fd00:1:2:3ff::4/54")?.subnet, "fd00:1:2::/54");
   const others = [
@@ -108,7 +112,7 @@ test("IPv6 addresses and prefixes are read as RFC 5952 writes them, and only tho
   }
 });
 
-test("a text is accepted as an IPv6 address exactly when it is in canonical form", (t) => {
+test("a text is accepted as an IPv6 address exactly when it is in canonical form", async (t) => {
   const groups = fc.array(fc.constantFrom("0", "0", "1", "fd00", "00", "", "12345", "g", "A", "abc"), { maxLength: 9 });
   const written = fc.tuple(groups, fc.nat(9), fc.nat(1)).map(([texts, gap, hasGap]) => {
     const head = texts.slice(0, gap).join(":");
@@ -121,7 +125,7 @@ test("a text is accepted as an IPv6 address exactly when it is in canonical form
     if (expected) good++;
     t.is(isSubnetAddress6(text), expected, text);
   };
-  fc.assert(fc.property(written, check), { numRuns: 20_000 });
+  await fc.assert(fc.property(written, check), { numRuns: 20_000 });
   t.true(good > 100, `${good} were well written`);
 });
 
@@ -136,9 +140,9 @@ test("a group or zero MAC address is no endpoint's", (t) => {
   }
 });
 
-test("link names fit the kernel, follow from the ids alone, and tell the node", (t) => {
+test("link names fit the kernel, follow from the ids alone, and tell the node", async (t) => {
   const nodeId = fc.stringMatching(/^[a-z0-9]{8,25}$/);
-  forAll(t, [nodeId, nodeId, fc.string(), fc.string()], (node, otherNode, sandbox, other) => {
+  await forAll(t, [nodeId, nodeId, fc.string(), fc.string()], (node, otherNode, sandbox, other) => {
     const place = sandboxNamespace(node, sandbox);
     const names = [portName(place, "eth0"), gatewayPortName(node, place)];
     t.true(names.every(isLinkName));

@@ -1,6 +1,6 @@
 /** A sandbox whose task administers its network, on the real kernel. */
 import { spawnSync } from "node:child_process";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { sandboxNamespace } from "../../overlay/names.js";
 import type { NodeWanted } from "../../overlay/wanted.js";
 import { forAll } from "../for-all.js";
@@ -55,10 +55,10 @@ const command = fc.oneof(
     .map(([place, selector, number]) => `rule add ${place} ${selector} lookup ${number}`),
 );
 
-kernelTest("no link, address, route or rule of the task changes, while nodes come and go", NEEDS, (t) => {
+kernelTest("no link, address, route or rule of the task changes, while nodes come and go", NEEDS, async (t) => {
   const [host] = HostBed.of(t, { hosts: 1 }).hosts;
   const sandbox = sandboxNamespace(host!.nodeId, "task1");
-  forAll(t, [fc.array(command, { minLength: 4, maxLength: 24 })], { numRuns: rounds(8, 300) }, (commands) => {
+  await forAll(t, [fc.array(command, { minLength: 4, maxLength: 24 })], { numRuns: rounds(8, 300) }, (commands) => {
     host!.reconcile({ ...SAMPLE, sandboxes: [] });
     host!.reconcile(wantedWith([2, 3]));
     attempt(sandbox, commands);

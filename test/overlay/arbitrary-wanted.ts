@@ -1,5 +1,5 @@
 /** Random valid wanted states, small enough that two of them often share networks, sandboxes and addresses. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { macFromAddress } from "../../overlay/mac-address.js";
 import type { NodeWanted, OverlayNetwork, Sandbox } from "../../overlay/wanted.js";
 

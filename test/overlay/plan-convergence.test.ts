@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { NamespaceRole } from "../../overlay/actual-state.js";
 import { drift, remainingDrift } from "../../overlay/drift.js";
 import { expectedNode } from "../../overlay/expected-state.js";
@@ -16,12 +16,12 @@ import { ModelKernel } from "./model-kernel.js";
 const NODE = "nodeofthemodel";
 const RUNS = Number(process.env.TSWARM_PROPERTY_RUNS ?? rounds(200, 2000));
 
-test("random wanted states are valid", (t) => {
-  forAll(t, [arbitraryWanted], (wanted) => wantedProblems(wanted, NODE).length === 0);
+test("random wanted states are valid", async (t) => {
+  await forAll(t, [arbitraryWanted], (wanted) => wantedProblems(wanted, NODE).length === 0);
 });
 
-test("from any wanted state to any other: every step is possible when its turn comes, and none is left", (t) => {
-  forAll(t, [fc.array(arbitraryWanted, { minLength: 1, maxLength: 4 })], { numRuns: RUNS }, (states) => {
+test("from any wanted state to any other: every step is possible when its turn comes, and none is left", async (t) => {
+  await forAll(t, [fc.array(arbitraryWanted, { minLength: 1, maxLength: 4 })], { numRuns: RUNS }, (states) => {
     const kernel = newKernel();
     for (const wanted of states) {
       for (const step of plan(look(kernel, wanted), wanted)) kernel.take(step);
@@ -32,8 +32,8 @@ test("from any wanted state to any other: every step is possible when its turn c
   });
 });
 
-test("a plan that stops anywhere is finished by the next one", (t) => {
-  forAll(t, [arbitraryWanted, arbitraryWanted, fc.nat(200)], { numRuns: RUNS }, (before, after, stop) => {
+test("a plan that stops anywhere is finished by the next one", async (t) => {
+  await forAll(t, [arbitraryWanted, arbitraryWanted, fc.nat(200)], { numRuns: RUNS }, (before, after, stop) => {
     const kernel = newKernel();
     for (const step of plan(look(kernel, before), before)) kernel.take(step);
     for (const step of plan(look(kernel, after), after).slice(0, stop)) kernel.take(step);
@@ -42,8 +42,8 @@ test("a plan that stops anywhere is finished by the next one", (t) => {
   });
 });
 
-test("extending takes nothing away that is not in the way, and trimming afterwards does the rest", (t) => {
-  forAll(t, [arbitraryWanted, arbitraryWanted], { numRuns: RUNS }, (before, after) => {
+test("extending takes nothing away that is not in the way, and trimming afterwards does the rest", async (t) => {
+  await forAll(t, [arbitraryWanted, arbitraryWanted], { numRuns: RUNS }, (before, after) => {
     const kernel = newKernel();
     for (const step of plan(look(kernel, before), before)) kernel.take(step);
     const extending = plan(look(kernel, after), after, "extend");
@@ -64,8 +64,8 @@ function vnisStay(before: NodeWanted, after: NodeWanted): boolean {
   return after.networks.every(({ id, vni }) => (owner.get(vni) ?? id) === id);
 }
 
-test("tampering of any kind is healed, and the drift names it before", (t) => {
-  forAll(
+test("tampering of any kind is healed, and the drift names it before", async (t) => {
+  await forAll(
     t,
     [arbitraryWanted, fc.array(fc.tuple(fc.nat(), fc.nat(12)), { minLength: 1, maxLength: 4 })],
     { numRuns: RUNS },

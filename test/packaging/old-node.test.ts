@@ -21,12 +21,12 @@ for (const [title, command] of Object.entries({
   test(`${title} says what to install on Node 18`, (t) => {
     const { status, stderr } = onNode("18.19.1", command);
     t.is(status, 1);
-    t.regex(stderr, /^\w+: Node\.js 18\.19\.1 is too old\n.*20\.19 or later.*\n.*nodejs\.org.*\n.*\n$/);
+    t.regex(stderr, /^\w+: Node\.js 18\.19\.1 is too old\n.*26 or later.*\n.*nodejs\.org.*\n.*\n$/);
   });
 }
 
 test("only versions with all that tswarm uses pass", (t) => {
-  const versions = ["20.18.3", "20.19.0", "21.7.3", "22.1.0", "22.2.0", "24.0.0"];
+  const versions = ["20.19.0", "24.0.0", "25.9.0", "26.0.0", "100.0.0"];
   const passing = versions.filter((one) => onNode(one, "node scripts/setup/check-node.cjs").status === 0);
-  t.deepEqual(passing, ["20.19.0", "22.2.0", "24.0.0"]);
+  t.deepEqual(passing, ["26.0.0", "100.0.0"]);
 });

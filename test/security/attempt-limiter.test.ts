@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { AttemptLimiter } from "../../src/security/attempt-limiter.js";
 import { forAll } from "../for-all.js";
 
@@ -44,8 +44,8 @@ test("tracked addresses are limited: the oldest and those with a full bucket are
   t.is(attempts.size, 1, "all others have their tries back");
 });
 
-test("failures never exceed the burst plus the refilled tokens", (t) => {
-  forAll(t, [fc.array(fc.nat(2000), { maxLength: 100 })], (pauses) => {
+test("failures never exceed the burst plus the refilled tokens", async (t) => {
+  await forAll(t, [fc.array(fc.nat(2000), { maxLength: 100 })], (pauses) => {
     const { time, attempts } = limiter();
     let taken = 0;
     for (const pause of pauses) {

@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { makeCsr } from "../../src/security/pki/csr.js";
 import { seededContent } from "../chance.js";
 import { forAll } from "../for-all.js";
@@ -20,10 +20,10 @@ const WRAPPINGS: Readonly<Record<string, (text: Buffer) => string | Buffer>> = {
 };
 
 for (const [name, wrap] of Object.entries(WRAPPINGS)) {
-  test(`a secret is found wherever it stands: ${name}`, (t) => {
+  test(`a secret is found wherever it stands: ${name}`, async (t) => {
     const search = new SecretSearch();
     search.add({ name: "the key", bytes: KEY });
-    forAll(t, [bytes, bytes], (before, after) => {
+    await forAll(t, [bytes, bytes], (before, after) => {
       const text = Buffer.from(wrap(Buffer.concat([before, KEY, after])));
       return (
         search.in(text).includes("the key") && search.in(Buffer.from(wrap(Buffer.concat([before, after])))).length === 0

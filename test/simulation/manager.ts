@@ -13,8 +13,7 @@ import { WatchedMachine } from "./watched-machine.js";
 import type { RaftWorld } from "./world.js";
 
 export type ManagerStart =
-  | { readonly kind: "bootstrap" | "restart" }
-  | { readonly kind: "join"; readonly request: () => Promise<JoinResult> };
+  { readonly kind: "bootstrap" | "restart" } | { readonly kind: "join"; readonly request: () => Promise<JoinResult> };
 
 export interface ManagerContext {
   readonly world: RaftWorld;

@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { parse, stringify } from "yaml";
 import { loadStack } from "../../src/stacks/compose/load.js";
 import { StackFileError } from "../../src/stacks/compose/node.js";
@@ -51,7 +51,7 @@ function placesIn(value: unknown): [holder: Record<string, unknown>, key: string
   return Object.keys(holder).flatMap((key) => [[holder, key], ...placesIn(holder[key])] as [typeof holder, string][]);
 }
 
-test("a file with an odd value loads, or is refused in one line", (t) => {
+test("a file with an odd value loads, or is refused in one line", async (t) => {
   const changes = fc.array(fc.tuple(fc.nat(), fc.nat(ODD.length - 1)), { minLength: 1, maxLength: 3 });
   const property = fc.property(fc.nat(FILES.length - 1), changes, (at, wanted) => {
     const file = structuredClone(FILES[at]!);
@@ -69,5 +69,5 @@ test("a file with an odd value loads, or is refused in one line", (t) => {
       if (/\n|undefined|NaN|\[object/.test(error.message)) throw new Error(`not for people: ${error.message}`);
     }
   });
-  t.notThrows(() => fc.assert(property, { numRuns: 500 }));
+  await t.notThrowsAsync(fc.assert(property, { numRuns: 500 }));
 });

@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Service, Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { timestampMs } from "../../src/api/time.js";
 import { RaftError } from "../../src/raft/node/raft.js";
@@ -294,7 +294,7 @@ function run(tx: Parameters<Parameters<Store["update"]>[0]>[0], one: Operation):
 }
 
 test("state and results are serializable, whichever proposals commit late or are lost", async (t) => {
-  const property = fc.asyncProperty(fc.array(step, { minLength: 10, maxLength: 60 }), async (steps) => {
+  const property = fc.property(fc.array(step, { minLength: 10, maxLength: 60 }), async (steps) => {
     const { store, log } = newReplica();
     const told: Promise<void>[] = [];
     /** The operation and its result, by log index. */

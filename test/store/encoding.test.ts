@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { InternalRaftRequest, Snapshot } from "../../src/api/generated/docker/swarmkit/v1/raft.js";
 import type { Change } from "../../src/store/change.js";
@@ -23,10 +23,10 @@ function withLength(bytes: Uint8Array): Uint8Array {
 }
 
 for (const kind of KINDS) {
-  test(`a ${kind} of any content, unknown fields too, is read and written as the generated code does it`, (t) => {
+  test(`a ${kind} of any content, unknown fields too, is read and written as the generated code does it`, async (t) => {
     const shared = new SharedMessages();
     const { fns } = WIRE_KINDS[kind];
-    forAll(t, [seeds, fc.boolean()], { numRuns: kind === "task" ? 200 : 40 }, (seed, withUnknown) => {
+    await forAll(t, [seeds, fc.boolean()], { numRuns: kind === "task" ? 200 : 40 }, (seed, withUnknown) => {
       const random = randomMessage(typeName(kind), seed, withUnknown);
       const expected = fns.decode(random);
       // A non-canonical encoding may be passed on unchanged, so re-encoding is compared only for the generated code's bytes.
@@ -99,11 +99,11 @@ const change = fc.record({
   seed: seeds,
 });
 
-test("an entry is SwarmKit's: read by the generated code, and read back", (t) => {
+test("an entry is SwarmKit's: read by the generated code, and read back", async (t) => {
   const shared = new SharedMessages();
   const codec = new EntryCodec(shared);
   const ids = new Set<string>();
-  forAll(t, [fc.array(change, { minLength: 1, maxLength: 8 })], { numRuns: 100 }, (list) => {
+  await forAll(t, [fc.array(change, { minLength: 1, maxLength: 8 })], { numRuns: 100 }, (list) => {
     const changes = list.map(({ kind, action, seed }) => {
       const object = WIRE_KINDS[kind].fns.decode(randomMessage(typeName(kind), seed, false));
       return { kind, action, object } as unknown as Change;

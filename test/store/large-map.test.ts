@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { LargeMap, LargeSet } from "../../src/store/large-map.js";
 import { forAll } from "../for-all.js";
 
@@ -30,8 +30,8 @@ test("a large map has what a map has, before and after it is divided", (t) => {
   compare();
 });
 
-test("a small map keeps the order in which its entries came", (t) => {
-  forAll(t, [fc.array(fc.tuple(fc.string(), fc.integer()))], (entries) => {
+test("a small map keeps the order in which its entries came", async (t) => {
+  await forAll(t, [fc.array(fc.tuple(fc.string(), fc.integer()))], (entries) => {
     const map = new LargeMap<string, number>();
     for (const [key, value] of entries) map.set(key, value);
     t.deepEqual([...map.keys()], [...new Map(entries).keys()]);

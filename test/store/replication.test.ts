@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Node, Service, Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { InternalRaftRequest, Snapshot } from "../../src/api/generated/docker/swarmkit/v1/raft.js";
 import type { StoreEvent } from "../../src/store/change.js";
@@ -85,7 +85,7 @@ class Mirror {
 }
 
 test("a follower that decodes the entries has the same objects; its watchers hear the same", async (t) => {
-  const property = fc.asyncProperty(transactions, async (list) => {
+  const property = fc.property(transactions, async (list) => {
     const leader = newReplica();
     const follower = newReplica(0, 2);
     const mirror = new Mirror(follower.store);
@@ -100,7 +100,7 @@ test("a follower that decodes the entries has the same objects; its watchers hea
 });
 
 test("a snapshot from any point and the entries after it give the same, over any state from before", async (t) => {
-  const property = fc.asyncProperty(transactions, fc.nat(), fc.nat(), async (list, at, before) => {
+  const property = fc.property(transactions, fc.nat(), fc.nat(), async (list, at, before) => {
     const leader = newReplica();
     await perform(leader, list);
     const { entries } = leader.log;

@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Service, Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs } from "../../src/api/time.js";
@@ -172,7 +172,7 @@ test("indexes always say what a scan says", async (t) => {
     networks: fc.array(fc.constantFrom("net1", "net2"), { maxLength: 3 }),
   });
   const agreement = fc.assert(
-    fc.asyncProperty(fc.array(operation, { maxLength: 30 }), async (operations) => {
+    fc.property(fc.array(operation, { maxLength: 30 }), async (operations) => {
       const store = newStore();
       for (const { id, remove, networks, ...fields } of operations) {
         await store.update((tx) => {

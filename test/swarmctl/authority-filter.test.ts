@@ -1,6 +1,6 @@
 /** Tests the filter that replaces the authority of HTTP/2 requests. */
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { AuthorityFilter } from "../../src/rpc/authority-filter.js";
 import { forAll } from "../for-all.js";
 import { PREFACE, RECORDED_SOCKET, recordedFrames } from "./replay.js";
@@ -34,22 +34,22 @@ for (const [name, flags, sent, passed = sent] of CASES) {
   });
 }
 
-test("swarmctl's path is replaced by as many characters, however the bytes arrive", (t) => {
+test("swarmctl's path is replaced by as many characters, however the bytes arrive", async (t) => {
   const frames = recordedFrames("service inspect web");
   const sent = Buffer.concat([PREFACE, ...frames]);
   const whole = new AuthorityFilter().feed(sent);
   t.true(whole.includes(`41${RECORDED_SOCKET.length.toString(16)}${xs(RECORDED_SOCKET.length)}5f`, "hex"));
   const later = Buffer.concat(frames.slice(3));
   t.deepEqual(whole.subarray(-later.length), later);
-  forAll(t, [fc.array(fc.nat(sent.length))], (cuts) => {
+  await forAll(t, [fc.array(fc.nat(sent.length))], (cuts) => {
     const filter = new AuthorityFilter();
     const ends = [...cuts.sort((a, b) => a - b), sent.length];
     return Buffer.concat(ends.map((end, at) => filter.feed(sent.subarray(ends[at - 1] ?? 0, end)))).equals(whole);
   });
 });
 
-test("any HEADERS frame comes out as one frame", (t) => {
-  forAll(t, [fc.nat(255), fc.uint8Array(), fc.boolean()], (flags, bytes, isAuthority) => {
+test("any HEADERS frame comes out as one frame", async (t) => {
+  await forAll(t, [fc.nat(255), fc.uint8Array(), fc.boolean()], (flags, bytes, isAuthority) => {
     const passed = filtered(headersFrame(flags, Buffer.from([...(isAuthority ? [0x41] : []), ...bytes])));
     t.is(passed.readUIntBE(0, 3), passed.length - 9);
   });

@@ -7,7 +7,7 @@ import { PROJECT } from "../sources.js";
 import { builtPackage } from "./package.js";
 
 const LIMIT_MS = 180 * 60_000;
-const AVA = "node_modules/ava/entrypoints/cli.mjs --match 'the first day*' build/test/packaging/ipv6-hosts.test.js";
+const AVA = "node_modules/ava/entrypoints/cli.js --match 'the first day*' build/test/packaging/ipv6-hosts.test.js";
 
 test("setup encrypts three hosts without IPv4, and they serve an application", async (t) => {
   t.timeout(LIMIT_MS + 60_000);

@@ -4,7 +4,7 @@ import { mkdirSync, truncateSync, writeFileSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { join } from "node:path";
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { listEntries, pack } from "../../src/cli/task/copy/pack.js";
 import { padding, TAR_TYPE, type TarHeader } from "../../src/tar/format.js";
 import { readTarFile, readTarStream, type TarEntry } from "../../src/tar/read.js";
@@ -54,7 +54,7 @@ test("what is written is read, in chunks of any size", async (t) => {
   });
   const members = fc.array(fc.tuple(bytes(0, 1100), fields), { maxLength: 4 });
   await fc.assert(
-    fc.asyncProperty(members, fc.integer({ min: 50, max: 3000 }), async (all, chunkBytes) => {
+    fc.property(members, fc.integer({ min: 50, max: 3000 }), async (all, chunkBytes) => {
       const written = all.map((one) => member(...one));
       t.deepEqual(await read(archiveOf(...written), chunkBytes), written);
     }),

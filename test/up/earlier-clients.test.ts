@@ -66,7 +66,7 @@ testEarlierClients(async (up) => {
   const services = [{ name: "shop_web", key: "web", before, spec }];
   const [id, plan] = [randomUUID(), DeploymentPlan.fromPartial({ stack: "shop", services, origin: {}, detach: true })];
   await connection.call(DeploymentsService.submit, { id, plan });
-  for (let cursor = ""; ; ) {
+  for (let cursor = ""; ;) {
     const request = { id, stack: "shop", cursor, hasSeenFailure: false, interrupts: false };
     const answer = await connection.call(DeploymentsService.follow, request);
     if (isOver(answer.deployment!)) return undefined;

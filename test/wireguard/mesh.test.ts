@@ -173,7 +173,7 @@ meshTest("a capture between the hosts has the text of a plain network, and none 
       sendto(sender, Buffer.from(MARKER), MARKER.length, MSG_DONTWAIT, encodeSocketAddress(ipToBytes(address), 9));
       t.true(pings(sandbox!, address));
       const frames: Buffer[] = [];
-      for (let length: number | undefined = 0; length !== undefined; ) {
+      for (let length: number | undefined = 0; length !== undefined;) {
         const frame = Buffer.alloc(2048);
         length = recv(capture, frame, MSG_DONTWAIT);
         if (length !== undefined) frames.push(frame.subarray(0, length));

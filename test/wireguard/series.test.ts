@@ -5,7 +5,7 @@
  * `WIREGUARD_SERIES=seed:steps` repeats or lengthens it.
  */
 import { spawnSync } from "node:child_process";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ipToBytes } from "../../native-bindings/address-text.js";
 import { close, encodeSocketAddress, MSG_DONTWAIT, recv, sendto } from "../../native-bindings/libc.js";
 import { openNamespace } from "../../netns/namespace.js";
@@ -84,7 +84,7 @@ const COUNTERS = `table netdev wire {
 kernelTest(
   `${STEPS} random steps (seed ${SEED}): the wire sees WireGuard alone`,
   { needs: ["wireguard", "nftables", "vxlan", "bridge"], long: true },
-  (t) => {
+  async (t) => {
     const mesh = new MeshBed({ hosts: HOSTS, networks: 1, internal: true });
     t.teardown(() => mesh.bed.remove());
     const counts = { encrypted: 0, clear: 0 };
@@ -121,7 +121,8 @@ kernelTest(
       fraction: fc.double({ min: 0, max: 1, noNaN: true }),
     });
     let arrived = exchange();
-    fc.sample(happening, { seed: SEED, numRuns: STEPS }).forEach(({ name, index, fraction }, number) => {
+    const steps = await fc.sample(happening, { seed: SEED, numRuns: STEPS });
+    steps.forEach(({ name, index, fraction }, number) => {
       count();
       HAPPENINGS[name]!(mesh, index, fraction);
       arrived += exchange();

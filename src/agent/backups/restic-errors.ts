@@ -6,14 +6,7 @@ import { NO_CONFIG, NO_REPOSITORY, NO_TARGET, REPOSITORY_PATH } from "./restic-s
 
 /** "missing" means that the repository surely does not exist. */
 export type ResticProblem =
-  | "missing"
-  | "password"
-  | "locked"
-  | "full"
-  | "unreachable"
-  | "append-only"
-  | "damaged"
-  | "other";
+  "missing" | "password" | "locked" | "full" | "unreachable" | "append-only" | "damaged" | "other";
 
 export class ResticError extends Error {
   override readonly name = "ResticError";

@@ -90,7 +90,7 @@ interface ReadOpt {
 
 function readOpt(bytes: Buffer, fixed: number, start: number, end: number): ReadOpt {
   const options: EdnsOption[] = [];
-  for (let at = start; at < end; ) {
+  for (let at = start; at < end;) {
     if (at + 4 > end) throw new DnsFormatError("data-length", at, "an EDNS option is truncated");
     const next = at + 4 + bytes.readUInt16BE(at + 2);
     if (next > end) throw new DnsFormatError("data-length", at, "an EDNS option is longer than its record");

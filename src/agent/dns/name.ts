@@ -28,7 +28,7 @@ export function readName(message: Buffer, start: number): ReadName {
   let at = start;
   let end = -1;
   let lowest = start;
-  for (let pointers = 0; ; ) {
+  for (let pointers = 0; ;) {
     const length = message[at];
     if (length === undefined) throw new DnsFormatError("short", at, "the name is truncated");
     if (length === 0) return { name, end: end < 0 ? at + 1 : end };
@@ -56,7 +56,7 @@ export function readName(message: Buffer, start: number): ReadName {
 
 /** Skips a name without following its pointers. @returns the offset after it. @throws DnsFormatError */
 export function skipName(message: Buffer, start: number): number {
-  for (let at = start; ; ) {
+  for (let at = start; ;) {
     const length = message[at];
     if (length === undefined) throw new DnsFormatError("short", at, "the name is truncated");
     if (length === 0) return at + 1;

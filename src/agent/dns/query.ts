@@ -105,7 +105,7 @@ function readSimpleKey(bytes: Buffer): string | undefined {
     const length = bytes[at];
     if (length === 0) return written === 0 ? "" : SCRATCH.toString("latin1", 0, written - 1);
     if (length === undefined || length > 63 || at + length >= bytes.length || written + length > 253) return undefined;
-    for (const end = at + length; at < end; ) {
+    for (const end = at + length; at < end;) {
       const byte = bytes[++at]!;
       if (byte >= 0x41 && byte <= 0x5a) SCRATCH[written++] = byte + 0x20;
       else if ((byte >= 0x61 && byte <= 0x7a) || (byte >= 0x30 && byte <= 0x39) || byte === 0x2d || byte === 0x5f) {

@@ -96,7 +96,7 @@ function lastName(message: Buffer, start: number, end: number): string {
 
 function readStrings(message: Buffer, start: number, end: number): Buffer[] {
   const strings: Buffer[] = [];
-  for (let at = start; at < end; ) {
+  for (let at = start; at < end;) {
     const next = at + 1 + message[at]!;
     if (next > end) throw new DnsFormatError("data-length", at, "a character string is longer than its record");
     strings.push(message.subarray(at + 1, next));

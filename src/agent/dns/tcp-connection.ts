@@ -53,7 +53,7 @@ export function serveTcpConnection(socket: Socket, options: TcpConnectionOptions
     work();
   });
   socket.on("drain", work);
-  socket.on("data", (chunk) => {
+  socket.on("data", (chunk: Buffer) => {
     queue.push(...reader.push(chunk));
     work();
   });

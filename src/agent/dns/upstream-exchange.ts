@@ -100,7 +100,7 @@ function overTcp(message: Buffer, server: Upstream, timeoutMs: number, accept: A
     socket.on("error", (error) => end(unreachable(server, error)));
     socket.on("close", () => end(unreachable(server, new Error("connection closed before a response arrived"))));
     socket.on("connect", () => socket.write(frame(message)));
-    socket.on("data", (chunk) => {
+    socket.on("data", (chunk: Buffer) => {
       const [first] = reader.push(chunk);
       if (!first) return;
       end(accept(first) ?? unreachable(server, new Error("the response does not match the query")));

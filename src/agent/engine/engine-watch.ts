@@ -178,7 +178,7 @@ export class EngineWatch {
   async #run(): Promise<void> {
     const { client, clock, random, engineTimeoutMs: timeoutMs } = this.#options;
     const { signal } = this.#stop;
-    for (let failures = 0; !signal.aborted; ) {
+    for (let failures = 0; !signal.aborted;) {
       const begunMs = clock.steady();
       try {
         const events = await client.stream({ path: "/events", query: { filters: FILTERS }, signal, timeoutMs });

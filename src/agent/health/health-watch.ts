@@ -82,7 +82,7 @@ export class HealthWatch extends HealthReporter {
     const stopped = this.stopped.signal;
     const startedMs = clock.steady() - this.#check.runsForMs();
     const now = () => clock.steady() - startedMs;
-    for (let state: HealthState = begin; ; ) {
+    for (let state: HealthState = begin; ;) {
       await clock.pause(pauseMs(state, times, now()), stopped);
       if (stopped.aborted) return;
       const beganMs = now();

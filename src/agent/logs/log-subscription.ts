@@ -159,7 +159,7 @@ export class LogSubscription {
 
   #batch(): LogMessage[] {
     const batch: LogMessage[] = [];
-    for (let bytes = 0; bytes < BATCH_BYTES && this.#merge.isReady; ) {
+    for (let bytes = 0; bytes < BATCH_BYTES && this.#merge.isReady;) {
       const some = this.#merge.take(BATCH_LINES);
       for (const { data } of some) bytes += data.length;
       batch.push(...some);

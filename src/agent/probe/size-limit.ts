@@ -14,7 +14,7 @@ const ROUNDS = 3;
 export async function findSizeLimit(send: SendSizes, mtu: number): Promise<number | undefined> {
   if (mtu <= SMALL_BYTES || (await send([mtu])).length > 0) return undefined;
   let passing = SMALL_BYTES;
-  for (let lost = mtu; lost - passing > 1; ) {
+  for (let lost = mtu; lost - passing > 1;) {
     const step = Math.ceil((lost - passing) / BURST);
     const sizes = Array.from({ length: BURST }, (_, at) => passing + at * step);
     const answered = await send(sizes.filter((size) => size < lost));

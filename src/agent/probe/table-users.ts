@@ -2,7 +2,6 @@
 import type { ConntrackEntry } from "../../../native-bindings/index.js";
 import { pairedIpv6 } from "../../../overlay/paired-ipv6.js";
 import type { FullTable } from "../../api/generated/tswarm/v1/network_report.js";
-import { groupBy } from "../../async/get-or-add.js";
 import { bareAddress } from "../../model/network/address.js";
 import { INGRESS_SANDBOX } from "../network/wanted/node-wanted.js";
 
@@ -35,7 +34,7 @@ export function tableUsers(
     return callee === INGRESS_SANDBOX ? original.destinationPort : callee;
   };
   const percentOf = (some: readonly Entry[]) => Math.round((100 * some.length) / sample.length);
-  const users = [...groupBy(sample, userOf)].sort(([, a], [, b]) => b.length - a.length);
+  const users = [...Map.groupBy(sample, userOf)].sort(([, a], [, b]) => b.length - a.length);
   if (!users[0]) return {};
   const [user, entries] = users[0];
   const halfClosed = sample.filter(

@@ -14,7 +14,6 @@ import {
   type UsedCopy,
 } from "../../api/generated/tswarm/v1/recovery.js";
 import { timestampMs } from "../../api/time.js";
-import { groupBy } from "../../async/get-or-add.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import { bareAddress } from "../../model/network/address.js";
 import { SERVICE_DIGEST_LABEL } from "../../model/service-digest.js";
@@ -89,7 +88,7 @@ export class Survivor {
     return {
       arrivals: (await arrivals()).map((one) => ({ ...one, nodeId: "", isInUse: false })),
       tasks: tasks().flatMap((task) => (task.serviceId === "" ? [] : survivingTask(task))),
-      services: [...groupBy([...serviceRows()], ({ serviceId }) => serviceId)].map(([id, rows]) =>
+      services: [...Map.groupBy([...serviceRows()], ({ serviceId }) => serviceId)].map(([id, rows]) =>
         survivingService(id, rows),
       ),
     };

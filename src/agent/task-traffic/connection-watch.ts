@@ -49,7 +49,7 @@ export async function watchConnections(sandbox: Sandbox, listener: WatchListener
   };
   over.addEventListener("abort", stop);
   try {
-    for (let dropped = 0; ; ) {
+    for (let dropped = 0; ;) {
       const packets = await socket.read(tick.signal);
       const readUpToMs = packets.length > 0 ? packets.at(-1)!.timeUs / 1000 : Date.now();
       translator.catchUp();

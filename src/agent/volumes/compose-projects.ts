@@ -1,7 +1,6 @@
 /** Stops the containers of `docker compose` for a takeover, or starts them again. They never run beside their tasks. */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ChangeProjectRequest, TakenContainer } from "../../api/generated/tswarm/v1/compose_projects.js";
-import { groupBy } from "../../async/get-or-add.js";
 import { KeyedQueue } from "../../async/keyed-queue.js";
 import { pause } from "../../async/timeout.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
@@ -115,7 +114,7 @@ function inRounds(
 ): (TakenContainer & ListedContainer)[][] {
   const found = asked.flatMap((one) => listed.flatMap((member) => (member.id === one.id ? { ...one, ...member } : [])));
   const sorted = found.sort((a, b) => a.round - b.round);
-  return [...groupBy(sorted, ({ round }) => round).values()];
+  return [...Map.groupBy(sorted, ({ round }) => round).values()];
 }
 
 /** Waits for all before it fails, because an undo would take a container that is still stopping for one that runs. */

@@ -27,8 +27,7 @@ export interface TaskChanges {
 }
 
 export type AssignmentResult =
-  | { readonly kind: "applied"; readonly changes: TaskChanges }
-  | { readonly kind: "resync" };
+  { readonly kind: "applied"; readonly changes: TaskChanges } | { readonly kind: "resync" };
 
 interface Sets {
   readonly tasks: Map<string, Task>;

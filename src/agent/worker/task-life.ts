@@ -23,13 +23,7 @@ export type Phase =
   | "undone";
 
 export type PhaseEvent =
-  | "launch"
-  | "lose-preparation"
-  | "prepare"
-  | "serve-early"
-  | "serve"
-  | "give-up"
-  | "confirm-end";
+  "launch" | "lose-preparation" | "prepare" | "serve-early" | "serve" | "give-up" | "confirm-end";
 
 /** An event that a row does not list leaves the phase as it is. */
 const NEXT_PHASE: Readonly<Record<Phase, Partial<Record<PhaseEvent, Phase>>>> = {

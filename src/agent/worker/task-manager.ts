@@ -103,7 +103,7 @@ export class TaskManager {
     const resolved = this.#resolve();
     if (resolved.state >= TaskState.COMPLETE) await this.#end(resolved);
     else task.setStatus(resolved);
-    for (let failures = 0; !task.isDetached; ) {
+    for (let failures = 0; !task.isDetached;) {
       const { change } = task;
       const action = nextAction(task.desired, task.state);
       if (action.kind === "advance") {

@@ -9,7 +9,7 @@ const RETRY_MS = 10;
 /** Waits for the lock. @returns the function that releases it @throws Error of the file system, or after the timeout */
 export function takeLock(path: string): () => void {
   const release = () => rmSync(path, { force: true });
-  for (const endMs = performance.now() + TIMEOUT_MS; performance.now() < endMs; ) {
+  for (const endMs = performance.now() + TIMEOUT_MS; performance.now() < endMs;) {
     try {
       closeSync(openSync(path, "wx", 0o600));
       return release;

@@ -23,8 +23,7 @@ export interface EngineFacts extends EngineIdentity {
 
 /** The answer of an engine, or the reason why none answered; `code` is that of the system call. */
 export type EngineAnswer =
-  | { readonly facts: EngineFacts }
-  | { readonly code: string | undefined; readonly reason: string };
+  { readonly facts: EngineFacts } | { readonly code: string | undefined; readonly reason: string };
 
 /** What the host's files and processes say about its engines. */
 export interface HostEngines extends InstalledEngines {

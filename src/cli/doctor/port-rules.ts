@@ -2,7 +2,6 @@
 import { GATEWAY_BRIDGE } from "../../../overlay/names.js";
 import type { PublishedService } from "../../api/generated/tswarm/v1/node.js";
 import { attempt } from "../../async/attempt.js";
-import { groupBy } from "../../async/get-or-add.js";
 import { judgeServices, observePublishingHost, type ServiceFinding } from "../../firewall/published-ports.js";
 import { about, say } from "../../model/findings/finding.js";
 import { ALLOW_FROM_LABEL } from "../../model/network/allow-lists.js";
@@ -22,7 +21,7 @@ export function checkPortRules(services: readonly PublishedService[] = []): read
 export function portRuleFindings(findings: readonly ServiceFinding[]): readonly DoctorFinding[] {
   // The check of native ports reports what the input chain denies to IPv6 clients.
   const own = findings.filter((one) => !(one.code === "bypassed" && one.hook === "input" && one.family === 6));
-  return [...groupBy(own, ({ code, rule }) => `${code} ${rule}`).values()].map((alike) => {
+  return [...Map.groupBy(own, ({ code, rule }) => `${code} ${rule}`).values()].map((alike) => {
     const first = alike[0]!;
     const services = [...new Set(alike.map(({ service }) => service))];
     const ports = [...new Set(alike.map(({ port }) => `${port.publishedPort}/${port.protocol}`))];

@@ -1,6 +1,5 @@
 /** Writes the findings of `setup` and `upgrade`. The subject of each is a host, a flag or a service. */
 
-import { groupBy } from "../../async/get-or-add.js";
 import { type Finding, wordsOf } from "../../model/findings/finding.js";
 import { messageParts } from "../../model/text/message-parts.js";
 import { detailsText } from "../render/message.js";
@@ -19,7 +18,7 @@ export function problemWords(problem: Finding) {
 
 /** Gives each problem once: what is wrong after the hosts that have it, and below that the cause and the advice. */
 export function problemsText(problems: readonly Finding[]): string {
-  const groups = groupBy(problems.map(problemWords), ({ text, commands }) => `${text}\n${commands}`);
+  const groups = Map.groupBy(problems.map(problemWords), ({ text, commands }) => `${text}\n${commands}`);
   const blocks = [...groups.values()].map((alike) => {
     const { text, commands } = alike[0]!;
     const { headline, details, hints } = messageParts(text);

@@ -1,6 +1,6 @@
 /** Formats findings by level, in as few lines as keep them readable. The module is pure. */
 
-import { getOrAdd, groupBy } from "../../async/get-or-add.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import type { Remark } from "../../migrate/check/findings.js";
 import { messageParts } from "../../model/text/message-parts.js";
 import { visible } from "../render/table.js";
@@ -64,7 +64,7 @@ export function indented(margin: string, text: string, width: number): readonly 
  * @param isMerged whether a text that several subjects have is given once, under a list such as "services db, web"
  */
 function grouped(findings: readonly Remark[], isMerged: boolean): ReadonlyMap<string, readonly Remark[]> {
-  const alike = groupBy(findings, (one) => `${isMerged ? kindOf(one) : one.subject}\n${one.text}`);
+  const alike = Map.groupBy(findings, (one) => `${isMerged ? kindOf(one) : one.subject}\n${one.text}`);
   const groups = new Map<string, Remark[]>();
   for (const [first, ...others] of alike.values()) {
     const kind = kindOf(first!);

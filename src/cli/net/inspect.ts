@@ -1,6 +1,5 @@
 import type { NodeObservation } from "../../api/generated/tswarm/v1/link.js";
 import { NodeObservation as NodeObservationCodec } from "../../api/generated-json/tswarm/v1/link.js";
-import { groupBy } from "../../async/get-or-add.js";
 import { isUnanswered, itemState, nodeError, tally } from "../../diagnosis/network/drift-counts.js";
 import { nodeLocalDriver } from "../../model/network/node-local-networks.js";
 import { quote } from "../../model/text/shell-quote.js";
@@ -88,7 +87,7 @@ export const inspectNet: Action = async (invocation) => {
 
 function unansweredError(name: string, nodes: readonly NodeObservation[]): CommandError {
   const silent = nodes.filter((node) => nodeError(node) !== "");
-  const reasons = [...groupBy(silent, nodeError)].map(
+  const reasons = [...Map.groupBy(silent, nodeError)].map(
     ([reason, alike]) => `${nameList(alike.map(({ hostname, nodeId }) => hostname || nodeId))}: ${reason}`,
   );
   return new DetailedError(`cannot inspect ${name}: no node has answered`, reasons, [

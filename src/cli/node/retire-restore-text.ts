@@ -1,7 +1,6 @@
 /** Words the plan of `tsctl node retire --restore`, and what is left to do after it. The module is pure. */
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { humanDuration, timestampMs } from "../../api/time.js";
-import { groupBy } from "../../async/get-or-add.js";
 import { retireCommand } from "../../model/nodes/node-ties.js";
 import { EMPTY_VOLUMES_FLAG } from "../../model/stacks/releases.js";
 import { quote } from "../../model/text/shell-quote.js";
@@ -35,7 +34,7 @@ export function recoveryText(node: Node, { data, services, removesNode }: Recove
   const name = nodeName(node) || node.id;
   const sorted = data.toSorted((a, b) => Number(a.fate === "restored") - Number(b.fate === "restored"));
   const freed = [
-    ...groupBy(
+    ...Map.groupBy(
       services.filter(({ isFreed }) => isFreed),
       ({ home }) => home,
     ),
@@ -83,7 +82,7 @@ export function lossText({ project, volume, isSentFile, services, name }: Planne
 }
 
 function downLines(services: readonly PlannedService[]): string[] {
-  return [...groupBy(services, ({ staysDown }) => staysDown)].flatMap(([reason, all]) =>
+  return [...Map.groupBy(services, ({ staysDown }) => staysDown)].flatMap(([reason, all]) =>
     reason ? `${namesOf(all)} ${all.length === 1 ? "stays" : "stay"} down, since ${DOWN_TEXTS[reason]}` : [],
   );
 }

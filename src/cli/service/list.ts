@@ -4,7 +4,6 @@ import {
   type ListServiceStatusesResponse_ServiceStatus as ServiceStatus,
 } from "../../api/generated/docker/swarmkit/v1/control.js";
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { groupBy } from "../../async/get-or-add.js";
 import { whyStepsAreSkipped } from "../../model/hooks/pre-start.js";
 import { openAddresses, pendingRestrictions } from "../../model/ports/open-addresses.js";
 import { type AddressesOf, restrictsPorts } from "../../model/ports/publish-label.js";
@@ -72,7 +71,7 @@ export async function printServices(
     nodes,
     services.map(({ id }) => id),
   );
-  const silentOf = groupBy(silent, ({ serviceId }) => serviceId);
+  const silentOf = Map.groupBy(silent, ({ serviceId }) => serviceId);
   const serviceIds = services.filter(({ spec }) => isList && restrictsPorts(spec)).map(({ id }) => id);
   const tasks = serviceIds.length > 0 ? await listTasks(connection, { serviceIds }) : [];
   const open = (service: Service) => openAddresses(service, tasks);

@@ -1,6 +1,5 @@
 /** Refuses a deployment or a rollback that needs a feature which the managers lack. */
 import type { DeploymentPlan } from "../../api/generated/tswarm/v1/deployments.js";
-import { groupBy } from "../../async/get-or-add.js";
 import type { SpecWrite } from "../../migrate/check/older-managers.js";
 import type { Connection } from "../../operations/connection.js";
 import { Refusal } from "../../rollout/checks/refusal.js";
@@ -26,7 +25,7 @@ export function checkRollbackFeatures(connection: Connection, { services }: Depl
 }
 
 async function refuse(connection: Connection, writes: () => readonly SpecWrite[]): Promise<void> {
-  const reasons = [...groupBy(await featureRefusals(connection, writes), ({ reason }) => reason)].map(
+  const reasons = [...Map.groupBy(await featureRefusals(connection, writes), ({ reason }) => reason)].map(
     ([reason, all]) => `${all.length > 1 ? "services" : "service"} ${shortList(all.map(nameOf))}: ${reason}`,
   );
   if (reasons.length > 0) throw new Refusal(reasons);

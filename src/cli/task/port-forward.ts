@@ -113,7 +113,7 @@ class Forwarder {
 
   /** Nothing has been passed on yet, so it can try again. */
   async #open(socket: Socket, port: number): Promise<OpenForward> {
-    for (const deadlineMs = performance.now() + WAIT_MS; ; ) {
+    for (const deadlineMs = performance.now() + WAIT_MS; ;) {
       try {
         return await this.target.open(port);
       } catch (error) {

@@ -1,6 +1,5 @@
 /** Tells lists that count tasks which of those are on silent nodes. */
 import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { groupBy } from "../../async/get-or-add.js";
 import { isWithNode, silenceText, silentSinceMs } from "../../diagnosis/nodes/silent-nodes.js";
 import { isWanted } from "../../model/task-states.js";
 import type { Connection } from "../../operations/connection.js";
@@ -23,7 +22,7 @@ export async function silentTasks(
 
 /** Returns a remark for each node of these tasks. */
 export function silenceRemarks(nodes: readonly Node[], tasks: readonly Task[], nowMs: number): readonly string[] {
-  const byNode = groupBy(tasks, ({ nodeId }) => nodeId);
+  const byNode = Map.groupBy(tasks, ({ nodeId }) => nodeId);
   return nodes.flatMap((node) => {
     const names = new Set(byNode.get(node.id)?.map((task) => task.serviceAnnotations?.name || task.serviceId));
     if (names.size === 0) return [];

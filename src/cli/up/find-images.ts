@@ -5,7 +5,6 @@ import {
   ResolveImages,
   ServiceImagesService,
 } from "../../api/generated/tswarm/v1/service_images.js";
-import { groupBy } from "../../async/get-or-add.js";
 import { mapConcurrently } from "../../async/map-concurrently.js";
 import { parseImage, shortReference } from "../../model/images/image-reference.js";
 import { DENIAL, isLoginRefusal } from "../../model/images/registry-logins.js";
@@ -70,7 +69,7 @@ export async function findImages(
   const agreed = new Set<string | undefined>();
   const obstacles: string[] = [];
   const needingLogin = looked.filter(({ refused }) => refused.length > 0);
-  for (const [domain, group] of groupBy(needingLogin, (one) => one.domain)) {
+  for (const [domain, group] of Map.groupBy(needingLogin, (one) => one.domain)) {
     const nodes = [...new Set(group.flatMap(({ refused }) => refused))];
     const images = [...new Set(group.map(({ use }) => shortReference(use.text)))];
     const need = `${shortList(nodes)} cannot pull ${shortList(images)} without a login`;

@@ -1,7 +1,6 @@
 /** Finds the services that need a node which is down or removed, so that `tsctl up` would wait for ever. */
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
-import { groupBy } from "../../async/get-or-add.js";
 import { isDown } from "../../model/nodes/node-state.js";
 import { retireCommand, tiedNode } from "../../model/nodes/node-ties.js";
 import { hasSchedule } from "../../model/schedules/labels.js";
@@ -54,7 +53,7 @@ export function lostNodeTexts(
     return `${namesOf(waiting)} would wait for node ${name}, which is down; start the node, or add --no-wait to deploy without waiting for it; if the node is lost for good, run "${retireCommand(name)}"`;
   });
   const removed = needs.filter(({ nodeId, pin }) => pin && !nodes.some(({ id }) => id === nodeId));
-  const ofRemoved = [...groupBy(removed, ({ pin }) => pin!)].map(
+  const ofRemoved = [...Map.groupBy(removed, ({ pin }) => pin!)].map(
     ([{ name, nodeName: node }, waiting]) =>
       `${namesOf(waiting)} would wait for ${directoryOf(name) ?? `volume ${name}`}, which was on the removed node ${node}; to get the data back, run "tsctl backup restore ${quote(name)}"; to start without the data, run "tsctl volume release ${quote(name)}"`,
   );

@@ -2,7 +2,6 @@
 
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { groupBy } from "../../async/get-or-add.js";
 import { readinessOf } from "../../model/readiness/readiness.js";
 import { isStoppedByUser } from "../../model/stacks/user-stop.js";
 import { readReport } from "../../model/status/task-report.js";
@@ -42,7 +41,7 @@ const FILTERS: Matchers<Replica> = { status: oneOfWords(STATES, ({ state }) => s
 /** Returns the tasks that stand for Compose's containers: those of each slot that have not ended, or else its last. */
 export function replicasOf(tasks: readonly Task[]): readonly Replica[] {
   const sorted = arrangeTasks(tasks).map(({ task }) => task);
-  return [...groupBy(sorted, taskName).values()].flatMap((slot) => {
+  return [...Map.groupBy(sorted, taskName).values()].flatMap((slot) => {
     // A task that a lost node has last reported as running would stay for a day.
     const current = slot.filter((task) => !hasEnded(task) && isWanted(task));
     const hasFailed = slot.slice(current.length, current.length + 1).some((task) => hasEnded(task) && task.status!.err);

@@ -2,7 +2,6 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { groupBy } from "../../async/get-or-add.js";
 import { mapConcurrently } from "../../async/map-concurrently.js";
 import { nodeConstraint } from "../../model/constraint.js";
 import type { Connection } from "../../operations/connection.js";
@@ -114,7 +113,7 @@ export async function withPulls(
 /** Returns the ids of the services whose tasks have been rejected, and have never started. */
 async function rejectedServices(connection: Connection, deployed: readonly Service[]): Promise<ReadonlySet<string>> {
   const tasks = deployed.length > 0 ? await listTasks(connection, { serviceIds: deployed.map(({ id }) => id) }) : [];
-  const rejected = [...groupBy(tasks, ({ serviceId }) => serviceId)].filter(([, own]) => {
+  const rejected = [...Map.groupBy(tasks, ({ serviceId }) => serviceId)].filter(([, own]) => {
     const states = own.map(({ status }) => status?.state ?? TaskState.NEW).filter((one) => one >= TaskState.RUNNING);
     return states.length > 0 && states.every((state) => state === TaskState.REJECTED);
   });

@@ -1,6 +1,5 @@
 /** Loads a project, and refuses it if a variable has lost its value, as when a checkout lacks `.env` and a password. */
 
-import { groupBy } from "../../async/get-or-add.js";
 import { VARIABLES_LABEL } from "../../model/stacks/compose-meaning.js";
 import { choosesProject } from "../../model/stacks/variable-names.js";
 import { tsctl } from "../../model/text/shell-quote.js";
@@ -80,7 +79,7 @@ export function loadProject(request: ProjectRequest, otherNames: readonly string
       const remembered = added.length > 0 ? await readVariableNames(connection, stack.name, servicesOf(live)) : [];
       const ofBuilds = lostInImages(request, stack, servicesOf(live));
       const lost = [...own, ...ofBuilds, ...unsetUses(read, added, missing(remembered), load)];
-      return [...groupBy(lost, ({ variable }) => variable)].flatMap(([variable, its]) =>
+      return [...Map.groupBy(lost, ({ variable }) => variable)].flatMap(([variable, its]) =>
         lostTexts(its).map((text) => withStoringAdvice(text, [variable], read.name)),
       );
     },

@@ -4,7 +4,6 @@ import {
   PortConfig_Protocol as Protocol,
   PortConfig_PublishMode as PublishMode,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { groupBy } from "../../async/get-or-add.js";
 import { bracketed, isEveryAddress, parseHostAddress } from "../../model/ports/host-address.js";
 import { type PortRange, portRanges, publishedText, targetText } from "../../model/ports/port-ranges.js";
 import {
@@ -109,7 +108,7 @@ export function selectsPort(selector: PortSelector, port: PortConfig): boolean {
 
 /** Returns a function that finds the ports of a selector, in a time that does not grow with a range. */
 export function portFinder<T extends PortConfig>(ports: readonly T[]): (selector: PortSelector) => readonly T[] {
-  const byTarget = groupBy(ports, ({ targetPort }) => targetPort);
+  const byTarget = Map.groupBy(ports, ({ targetPort }) => targetPort);
   return (selector) => byTarget.get(selector.targetPort)?.filter((port) => selectsPort(selector, port)) ?? [];
 }
 

@@ -3,7 +3,6 @@
 import type { BackupOverview, BackupStatus } from "../../api/generated/tswarm/v1/backups.js";
 import { VolumeMove_Phase as Phase } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { humanDuration, timestampMs } from "../../api/time.js";
-import { groupBy } from "../../async/get-or-add.js";
 import { about, type Finding, say, wordsOf } from "../../model/findings/finding.js";
 import { ifLostAdvice, missingAdvice } from "../../model/volumes/lost-data-advice.js";
 import { OLD_COPY_KEPT_MS } from "../../model/volumes/volume-needs.js";
@@ -64,7 +63,7 @@ export function problemLines(
 
 export function volumeFindings(volumes: readonly KnownVolume[], nowMs: number, overview?: BackupOverview): Finding[] {
   const undecided = volumes.filter(({ state }) => state === "undecided");
-  const choices = [...groupBy(undecided, ({ name }) => name)].map(([name, copies]) => {
+  const choices = [...Map.groupBy(undecided, ({ name }) => name)].map(([name, copies]) => {
     const found = say`volume ${name} is undecided between ${copies.map((copy) => copyText(copy, nowMs)).join(" and ")}`;
     return warning("undecided", found, say`choose with "tsctl volume pin ${name} --node NODE"`);
   });

@@ -2,6 +2,7 @@
 
 import type { ClientHttp2Session } from "node:http2";
 import { Duplex } from "node:stream";
+import type { ReadableWritablePair } from "node:stream/web";
 import { getSystemErrorMap } from "node:util";
 import { DEFAULT_CONTROL_SOCKET } from "../../model/nodes/local-sockets.js";
 import { chooseManager, type Reached } from "../rpc/choose-manager.js";
@@ -109,7 +110,8 @@ export class ManagerDialer {
     relay.stderr.resume().on("data", (part: Buffer) => {
       errors = (errors + part).slice(-1000);
     });
-    const stream = Duplex.from({ readable: relay.stdout, writable: relay.stdin });
+    // Node takes a pair of its own streams too, which its type declarations leave out.
+    const stream = Duplex.from({ readable: relay.stdout, writable: relay.stdin } as unknown as ReadableWritablePair);
     const stop = () => {
       stream.destroy();
       relay.stop();

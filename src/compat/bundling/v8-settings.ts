@@ -4,11 +4,11 @@
  */
 import { setFlagsFromString } from "node:v8";
 
-/** How much a function runs before V8 optimizes it: bytes of executed code, or calls from version 12 (Node 22) on. These are V8's defaults. */
-const THRESHOLDS: Readonly<Record<string, number>> =
-  Number.parseInt(process.versions.v8, 10) < 12
-    ? { "--interrupt-budget": 67_584 }
-    : { "--invocation-count-for-maglev": 400, "--invocation-count-for-turbofan": 3000 };
+/** How often a function is called before V8 optimizes it. These are V8's defaults. */
+const THRESHOLDS: Readonly<Record<string, number>> = {
+  "--invocation-count-for-maglev": 400,
+  "--invocation-count-for-turbofan": 3000,
+};
 
 /**
  * The factor for these thresholds while V8 saves memory. Most of a daemon's code runs rarely, and during a burst of new tasks compiling it in the

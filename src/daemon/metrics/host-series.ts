@@ -25,7 +25,7 @@ function readIfValid(pem: string | undefined): ParsedCertificate[] {
   return pem === undefined ? [] : (attempt(() => readCertificates(pem), CertificateError) ?? []);
 }
 
-type DiskStats = Omit<StatsFs, "type" | "bfree">;
+type DiskStats = Pick<StatsFs, "bsize" | "blocks" | "bavail" | "files" | "ffree">;
 
 export function addDisk(page: Exposition, directory: string, { bsize, blocks, bavail, files, ffree }: DiskStats): void {
   page.add("tswarm_disk_size_bytes", blocks * bsize, { directory });

@@ -132,7 +132,7 @@ export class ClusterMirror {
 
   async #followSource(name: SourceName, source: Source<unknown>, signal: AbortSignal): Promise<void> {
     const outdated = this.#outdated.get(name)!;
-    for (let seen = 0; ; ) {
+    for (let seen = 0; ;) {
       seen = await outdated.after(seen, signal, source.intervalMs?.(this.#last[name]));
       if (signal.aborted) return;
       if (!this.#isListed) continue;
@@ -174,7 +174,7 @@ export class ClusterMirror {
   }
 
   async #publish(signal: AbortSignal): Promise<void> {
-    for (let seen = 0; ; ) {
+    for (let seen = 0; ;) {
       seen = await this.#objectsChanged.after(seen, signal);
       if (signal.aborted) return;
       if (!this.#isListed) continue;

@@ -1,6 +1,5 @@
 /** The list of services, by stack. */
 
-import { groupBy } from "../../async/get-or-add.js";
 import { routesOf, siteName } from "../../diagnosis/ingress/routes.js";
 import { byName } from "../../operations/objects.js";
 import type { Route } from "../protocol.js";
@@ -39,7 +38,7 @@ export interface ServicesData {
 
 /** Returns the stacks, those in trouble first. Otherwise names decide the order, so that rows stay in place during a rollout. */
 export function stacksOf(assessment: Assessment): readonly Stack[] {
-  const byStack = groupBy(serviceRows(assessment).values(), ({ stack }) => stack);
+  const byStack = Map.groupBy(serviceRows(assessment).values(), ({ stack }) => stack);
   const stacks = [...byStack].map(([name, rows]): Stack => {
     const lasting = rows.filter(({ isJob }) => !isJob);
     return {

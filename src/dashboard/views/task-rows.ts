@@ -3,7 +3,6 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs } from "../../api/time.js";
-import { groupBy } from "../../async/get-or-add.js";
 import { isWithNode, silentSinceMs } from "../../diagnosis/nodes/silent-nodes.js";
 import { currentPortNote } from "../../diagnosis/services/current-port-note.js";
 import { shownTaskName } from "../../diagnosis/wording.js";
@@ -130,7 +129,7 @@ export interface Slot {
 
 /** Groups the tasks of a service into slots, without those that scaling has given up and emptied. */
 export function slotsOf(tasks: readonly Task[]): readonly Slot[] {
-  return [...groupBy(tasks, slotKey)].flatMap(([key, inSlot]) => {
+  return [...Map.groupBy(tasks, slotKey)].flatMap(([key, inSlot]) => {
     inSlot.sort((a, b) => Number(isWanted(b)) - Number(isWanted(a)) || createdMs(b) - createdMs(a));
     const [current, ...earlier] = inSlot as [Task, ...Task[]];
     return current.desiredState === TaskState.REMOVE && hasEnded(current) ? [] : { key, current, earlier };

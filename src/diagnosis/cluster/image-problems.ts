@@ -1,6 +1,5 @@
 /** Finds the images of services that the cluster keeps, and of which it has no copy or too few. This module is pure. */
 import type { ClusterImage } from "../../api/generated/tswarm/v1/cluster_images.js";
-import { groupBy } from "../../async/get-or-add.js";
 import { counted } from "../../model/text/format.js";
 import { nameList } from "../../operations/name-list.js";
 import { serviceName } from "../../operations/objects.js";
@@ -12,7 +11,7 @@ import { CLUSTER, serviceSubject } from "../wording.js";
 /** Images that lack copies for the same reason are one problem. */
 export function imageProblems(snapshot: ClusterSnapshot): readonly Problem[] {
   const lacking = (snapshot.images ?? []).filter(({ problem, services }) => problem !== "" && services.length > 0);
-  return [...groupBy(lacking, ({ problem }) => problem).values()].map((group) => ({
+  return [...Map.groupBy(lacking, ({ problem }) => problem).values()].map((group) => ({
     ...problemOf(snapshot, group),
     parts: group.map((image) => problemOf(snapshot, [image])),
   }));

@@ -1,7 +1,6 @@
 /** Lists what is held since the cluster was recovered, with the command that settles each. This module is pure. */
 
 import type { HeldService, Recovery } from "../../api/generated/tswarm/v1/recovery.js";
-import { groupBy } from "../../async/get-or-add.js";
 import { nameList } from "../../operations/name-list.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
 import { isDown } from "../facts.js";
@@ -29,7 +28,7 @@ export function recoveryProblems(snapshot: ClusterSnapshot): readonly Problem[] 
   return [
     ...(recovery ? awaitedProblem(snapshot, recovery) : []),
     ...newerCopyProblems(snapshot, recovery),
-    ...[...groupBy(newer, ({ stack, name }) => (stack ? `stack ${stack}` : name)).values()].map((services) =>
+    ...[...Map.groupBy(newer, ({ stack, name }) => (stack ? `stack ${stack}` : name)).values()].map((services) =>
       newerVersionProblem(snapshot, services, recovery!),
     ),
   ];

@@ -3,7 +3,6 @@
 import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { humanDuration } from "../../api/time.js";
-import { groupBy } from "../../async/get-or-add.js";
 import { say } from "../../model/findings/finding.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
 import { hasEnded, isWanted } from "../../model/task-states.js";
@@ -35,7 +34,7 @@ export function tasksAsSeen(
   { nodes, leaderless }: LeaderlessSnapshot,
   tasks: readonly Task[] = [],
 ): ReadonlyMap<SeenState, readonly Task[]> {
-  return groupBy(
+  return Map.groupBy(
     tasks.filter((task) => isWanted(task) && !hasEnded(task)),
     (task) => taskAsSeen(task, nodes, leaderless),
   );
@@ -145,7 +144,7 @@ export function seenFindings(
   nodes: readonly Node[],
   tasks: readonly Task[],
 ): readonly SourceFinding[] {
-  return [...groupBy(nodes, (node) => nodeText(snapshot, node))].map(([state, alike]) => {
+  return [...Map.groupBy(nodes, (node) => nodeText(snapshot, node))].map(([state, alike]) => {
     const ids = new Set(alike.map(({ id }) => id));
     const seen = tasksAsSeen(
       snapshot,

@@ -5,7 +5,6 @@
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { RefusalHistory, RefusedConnections } from "../../api/generated/tswarm/v1/link.js";
 import { humanDuration } from "../../api/time.js";
-import { groupBy } from "../../async/get-or-add.js";
 import { isListed } from "../../model/network/address.js";
 import { ALLOW_TO_LABEL } from "../../model/network/allow-lists.js";
 import { counted } from "../../model/text/format.js";
@@ -68,7 +67,7 @@ export function refusedCalls(
       return refusal ? { ...entry, firstAgeMs: nowMs - firstMs, lastAgeMs: nowMs - lastMs, refusal } : [];
     }),
   );
-  return [...groupBy(calls, ({ protocol, port }) => `${port}/${protocol}`).values()]
+  return [...Map.groupBy(calls, ({ protocol, port }) => `${port}/${protocol}`).values()]
     .filter(isGoingOn)
     .sort((a, b) => countOf(b) - countOf(a))
     .map((ofPort) => faultOf(service, ofPort));
@@ -85,7 +84,7 @@ export function refusedNames(
       .filter(({ serviceId, isLookUp }) => serviceId === service.id && isLookUp)
       .map((entry): Refused => ({ ...entry, firstAgeMs: nowMs - entry.firstMs, lastAgeMs: nowMs - entry.lastMs })),
   );
-  const byName = groupBy(lookUps, ({ peer }) => peer);
+  const byName = Map.groupBy(lookUps, ({ peer }) => peer);
   // apt asks for the SRV record of a host before its address, and needs only the host in the list.
   const isNeeded = (name: string, host = name.replace(/^_[^.]+\._(?:tcp|udp)\./, "")): boolean =>
     isUnlistedName(snapshot, service, host) && (host === name || !byName.has(host));
@@ -150,7 +149,7 @@ function isRecent({ count, firstAgeMs, lastAgeMs }: Omit<RefusedName, "name">): 
 }
 
 function faultOf(service: Service, calls: readonly RefusedCall[]): RefusedCalls {
-  const byPeer = groupBy(calls, ({ peer }) => peer);
+  const byPeer = Map.groupBy(calls, ({ peer }) => peer);
   const [most] = [...byPeer.values()].sort((a, b) => countOf(b) - countOf(a) || lastAgeOf(a) - lastAgeOf(b));
   const { protocol, port, refusal } = most![0]!;
   const host = calledHost(most![0]!);

@@ -4,7 +4,6 @@ import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objec
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { HistoryEvent } from "../../api/generated/tswarm/v1/history.js";
 import { humanDuration, timestampMs } from "../../api/time.js";
-import { groupBy } from "../../async/get-or-add.js";
 import { within } from "../../async/timeout.js";
 import { authorText } from "../../model/history/author.js";
 import { stackOf } from "../../model/labels/stack-labels.js";
@@ -209,7 +208,7 @@ function unreadTasks(snapshot: ClusterSnapshot, survey: Survey | undefined): rea
   const missing = [...own, ...unreadNeighbours].filter(
     ({ task, isNodeSilent }) => (isNodeSilent || hasSandbox(task)) && !isDown(snapshot.nodes.get(task.nodeId)),
   );
-  const reasons = [...groupBy(missing, ({ reason }) => reason)].map(
+  const reasons = [...Map.groupBy(missing, ({ reason }) => reason)].map(
     ([reason, some]) => `connections of ${nameList(some.map(({ task }) => shownTaskName(snapshot, task)))}: ${reason}`,
   );
   const older = (survey?.withoutRefusals ?? []).map((nodeId) => hostOf(snapshot, nodeId));

@@ -1,7 +1,6 @@
 /** Finds the host names whose HTTPS certificates are missing, not renewed or about to expire. This module is pure. */
 import { CertificateCause, type CertificateStatus } from "../../api/generated/tswarm/v1/ingress.js";
 import { humanDuration, lifetimeText, timestampMs } from "../../api/time.js";
-import { groupBy } from "../../async/get-or-add.js";
 import { directoryOf, isLetsEncrypt, isPublicName } from "../../model/ingress/acme-directory.js";
 import { certificateState, expiresSoon, secretOf } from "../../model/ingress/host-certificate.js";
 import { quote } from "../../model/text/shell-quote.js";
@@ -114,7 +113,7 @@ export function certificateProblems(
   nowMs: number,
 ): readonly Problem[] {
   const faults = [...certificates].flatMap((certificate) => certificateFault(snapshot, certificate, nowMs) ?? []);
-  return [...groupBy(faults, ({ likeness }) => likeness)].flatMap(([likeness, alike]) => {
+  return [...Map.groupBy(faults, ({ likeness }) => likeness)].flatMap(([likeness, alike]) => {
     const problems = alike.map(({ problem }) => problem);
     if (problems.length <= MAX_ALIKE) return problems;
     const services = distinctSubjects(problems.flatMap(({ affected = [] }) => affected));

@@ -2,7 +2,6 @@
 
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { CheckResult } from "../../api/generated/tswarm/v1/route_checks.js";
-import { groupBy } from "../../async/get-or-add.js";
 import { answerText, checkResults, isInRotation, looksLikeStart, passes } from "../../model/ingress/check-results.js";
 import { hostlessCheck, isHostless } from "../../model/ingress/hostless-checks.js";
 import { runsWithTraffic } from "../../model/readiness/readiness.js";
@@ -36,7 +35,7 @@ export function answersOf(snapshot: ClusterSnapshot, serviceId: string): readonl
   const all = (snapshot.tasksByService.get(serviceId) ?? [])
     .filter((task) => runsWithTraffic(task) && !isDown(snapshot.nodes.get(task.nodeId)))
     .flatMap((task) => checkResults(task).map((result) => ({ task, result })));
-  return [...groupBy(all, ({ result }) => result.route).values()].flatMap((ofRoute) => {
+  return [...Map.groupBy(all, ({ result }) => result.route).values()].flatMap((ofRoute) => {
     const serving = ofRoute.map(({ result }) => result).filter(({ hasPassed }) => hasPassed);
     const isServed = serving.some(passes);
     return ofRoute.map(({ task, result }) => ({
@@ -70,7 +69,7 @@ export function answersText<One extends TaskResult>(
   answers: readonly One[],
   noteOf: (answer: One) => string = () => "",
 ): string {
-  return [...groupBy(answers, (one) => readable(snapshot, answerText(one.result)) + noteOf(one))]
+  return [...Map.groupBy(answers, (one) => readable(snapshot, answerText(one.result)) + noteOf(one))]
     .slice(0, MAX_ANSWERS)
     .map(([text, alike]) => {
       const names = nameList(alike.map(({ task }) => placedTaskName(snapshot, task)));

@@ -5,7 +5,7 @@
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { BackendStatus, CertificateStatus, ProxyStatus } from "../../api/generated/tswarm/v1/ingress.js";
 import { RouteRules } from "../../api/generated/tswarm/v1/route_rules.js";
-import { getOrAdd, groupBy } from "../../async/get-or-add.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import { type HttpRouting, MAX_WEIGHT, serviceRouting } from "../../model/ingress/http-routes.js";
 import { barePath, routeOfRequest } from "../../model/ingress/route-paths.js";
 import { byName } from "../../operations/objects.js";
@@ -68,7 +68,7 @@ export function routesOf(snapshot: ClusterSnapshot): Routes {
     return {
       state: on ? "on" : snapshot.ingress ? "off" : "unknown",
       all,
-      byHost: groupBy(all, ({ host }) => host),
+      byHost: Map.groupBy(all, ({ host }) => host),
       byService,
       certificates: new Map(on?.certificates.map((one) => [one.host, one])),
       proxies: new Map(on?.proxies.map((one) => [one.nodeId, one])),

@@ -2,7 +2,6 @@
 import type { Node, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { PortConfig_Protocol as Protocol } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { ClosedPort } from "../../api/generated/tswarm/v1/network_report.js";
-import { groupBy } from "../../async/get-or-add.js";
 import { PROXY_PORTS } from "../../model/ingress/proxy-ports.js";
 import { nameList, nodeList } from "../../operations/name-list.js";
 import { serviceName } from "../../operations/objects.js";
@@ -27,7 +26,7 @@ export function closedPortProblems(snapshot: ClusterSnapshot): readonly Problem[
     }),
   );
   // Hosts often have the same rules.
-  return [...groupBy(found, ({ name }) => name)].map(([name, alike]) => {
+  return [...Map.groupBy(found, ({ name }) => name)].map(([name, alike]) => {
     const parts = alike.map(({ problem }) => problem);
     const [first, ...others] = parts as [Problem, ...Problem[]];
     if (others.length === 0) return first;

@@ -1,7 +1,6 @@
 /** Finds hosts that lack memory, and services that leave too little CPU time to the others on a host. It is pure. */
 import type { Node, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { HostResources } from "../../api/generated/tswarm/v1/resource_report.js";
-import { groupBy } from "../../async/get-or-add.js";
 import { NOTABLE_THROTTLED_PERCENT } from "../../model/nodes/usage-history.js";
 import { isJob } from "../../model/service-spec.js";
 import { resourceLimits } from "../../model/task-limits.js";
@@ -41,7 +40,7 @@ const SUGGESTED_SHARE = 0.5;
 export function hostResourceProblems(snapshot: ClusterSnapshot, nowMs: number): readonly Problem[] {
   return reportsOf(snapshot).flatMap(([node, { resources }]) => {
     if (!resources?.host) return [];
-    const byService = groupBy(measuredTasks(snapshot, node.id, resources.tasks), ({ task }) =>
+    const byService = Map.groupBy(measuredTasks(snapshot, node.id, resources.tasks), ({ task }) =>
       snapshot.services.get(task.serviceId),
     );
     const usages = [...byService].flatMap(([service, tasks]) => {

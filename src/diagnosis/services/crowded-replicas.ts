@@ -1,7 +1,6 @@
 /** Finds replicas that share a node although another one is free, so that one failure takes more than it has to. This module is pure. */
 import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { groupBy } from "../../async/get-or-add.js";
 import { budgetServices } from "../../model/budgets/member-budget.js";
 import { fitsPlatform } from "../../model/constraint.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
@@ -52,7 +51,7 @@ export function spreadProblems(serviceCase: ServiceCase): readonly Problem[] {
 function pinnedTogether(serviceCase: ServiceCase, tasks: readonly Task[]): Crowding | undefined {
   const { snapshot } = serviceCase;
   const inOrder = [...tasks].sort((a, b) => a.slot - b.slot || byName(taskLabel(a), taskLabel(b)));
-  const byNode = groupBy(inOrder, ({ nodeId }) => nodeId);
+  const byNode = Map.groupBy(inOrder, ({ nodeId }) => nodeId);
   const crowded = [...byNode.values()].reduce((most, one) => (one.length > most.length ? one : most));
   if (crowded.length < 2) return undefined;
   const last = crowded.at(-1)!;

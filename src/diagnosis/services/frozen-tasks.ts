@@ -1,5 +1,4 @@
 /** Finds the tasks whose containers are frozen by `docker pause`, and so still count as running. It is pure. */
-import { groupBy } from "../../async/get-or-add.js";
 import { hasEnded } from "../../model/task-states.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
 import { reportsOf } from "../health-reports.js";
@@ -16,7 +15,7 @@ export function frozenProblems(snapshot: ClusterSnapshot): readonly Problem[] {
       return task?.nodeId === node.id && !hasEnded(task) ? { node, task } : [];
     }),
   );
-  return [...groupBy(frozen, ({ task }) => task.serviceId)].flatMap(([serviceId, own]): Problem | [] => {
+  return [...Map.groupBy(frozen, ({ task }) => task.serviceId)].flatMap(([serviceId, own]): Problem | [] => {
     const service = snapshot.services.get(serviceId);
     const { node, task } = own[0]!;
     const [containerId] = CONTAINER_ID.exec(task.status?.runtimeStatus?.value.containerId ?? "") ?? [];

@@ -1,7 +1,6 @@
 /** Finds the services whose tasks could not start on a node, because it cannot get their image. This module is pure. */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { type PullObstacle, PullObstacle_Reason as Reason } from "../../api/generated/tswarm/v1/pull_checks.js";
-import { groupBy } from "../../async/get-or-add.js";
 import { parseImage, shortReference } from "../../model/images/image-reference.js";
 import { nameList } from "../../operations/name-list.js";
 import { byName, serviceName } from "../../operations/objects.js";
@@ -17,13 +16,13 @@ interface BlockedPull extends PullObstacle {
 
 /** Services with the same cause are one problem. */
 export function pullProblems(snapshot: ClusterSnapshot): readonly Problem[] {
-  const byService = groupBy(snapshot.pullObstacles?.obstacles ?? [], ({ serviceId }) => serviceId);
+  const byService = Map.groupBy(snapshot.pullObstacles?.obstacles ?? [], ({ serviceId }) => serviceId);
   const found = [...byService].flatMap(([id, [obstacle]]) => {
     const service = snapshot.services.get(id);
     return service ? { ...obstacle!, service } : [];
   });
   found.sort((a, b) => byName(serviceName(a.service), serviceName(b.service)));
-  return [...groupBy(found, (pull) => causeKey(snapshot, pull)).values()].map((group) => {
+  return [...Map.groupBy(found, (pull) => causeKey(snapshot, pull)).values()].map((group) => {
     const parts = group.map((pull) => problemOf(snapshot, pull));
     if (parts.length === 1) return parts[0]!;
     const affected = parts.map(({ subject }) => subject);

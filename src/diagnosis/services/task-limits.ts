@@ -1,7 +1,6 @@
 /** Finds tasks that keep running while one of their limits harms them. This module is pure. */
 
 import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { groupBy } from "../../async/get-or-add.js";
 import { say } from "../../model/findings/finding.js";
 import { isJob } from "../../model/service-spec.js";
 import { SHM_PATH, sharedMemoryMount } from "../../model/shared-memory.js";
@@ -124,7 +123,7 @@ function needsInit({ task, zombies }: MeasuredTask): boolean {
 }
 
 export function taskLimitProblems(snapshot: ClusterSnapshot, nowMs: number): readonly Problem[] {
-  return [...groupBy(reportedTasks(snapshot), ({ task }) => task.serviceId)].flatMap(([serviceId, tasks]) => {
+  return [...Map.groupBy(reportedTasks(snapshot), ({ task }) => task.serviceId)].flatMap(([serviceId, tasks]) => {
     const service = snapshot.services.get(serviceId);
     return service ? LIMITS.flatMap((limit) => limitProblem(snapshot, service, tasks, limit, nowMs) ?? []) : [];
   });

@@ -2,7 +2,6 @@
 import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs } from "../../api/time.js";
-import { groupBy } from "../../async/get-or-add.js";
 import { hasFault } from "../../model/status/task-facts.js";
 import { stateOf } from "../../model/task-states.js";
 import { runsUnwanted, stopLimitMs } from "../../operations/convergence/stop-wait.js";
@@ -14,7 +13,7 @@ import { hostOf, nodeSubject, onHost, serviceSubject, shownTaskName } from "../w
 
 export function unstoppedProblems(snapshot: ClusterSnapshot, nowMs: number): readonly Problem[] {
   const overdue = [...snapshot.tasks.values()].filter((task) => runsUnwanted(task) && isOverdue(snapshot, task, nowMs));
-  return [...groupBy(overdue, ({ serviceId }) => serviceId).values()].map((tasks) => problemOf(snapshot, tasks));
+  return [...Map.groupBy(overdue, ({ serviceId }) => serviceId).values()].map((tasks) => problemOf(snapshot, tasks));
 }
 
 /** A node that is away or has no engine is a problem of its own, and one that has just returned has only now heard of the stop. */

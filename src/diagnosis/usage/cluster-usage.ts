@@ -6,7 +6,7 @@ import {
   type UsageHistoryResponse,
   UsageHistoryService,
 } from "../../api/generated/tswarm/v1/usage.js";
-import { getOrAdd, groupBy } from "../../async/get-or-add.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import { fullestPercent } from "../../model/nodes/usage-history.js";
 import { resourceLimits } from "../../model/task-limits.js";
 import { NANO } from "../../model/text/amount.js";
@@ -98,8 +98,8 @@ export function clusterUsage(
 ): ClusterUsage {
   const answers = replies.flatMap(([nodeId, reply]) => ("problem" in reply ? [] : { nodeId, ...reply }));
   const measured = answers.flatMap(({ nodeId, tasks }) => measuredTasks(snapshot, nodeId, tasks));
-  const byService = groupBy(measured, ({ task }) => task.serviceId);
-  const byTask = groupBy(measured, ({ taskId }) => taskId);
+  const byService = Map.groupBy(measured, ({ task }) => task.serviceId);
+  const byTask = Map.groupBy(measured, ({ taskId }) => taskId);
   const graphsOf = new Map<string, UsageGraph[]>();
   for (const [id, graph] of answers.flatMap(({ serviceGraphs }) => Object.entries(serviceGraphs)))
     getOrAdd(graphsOf, id, () => []).push(graph);
@@ -132,7 +132,7 @@ export function clusterUsage(
 
 /** Returns one line for each reason why nodes are missing. */
 export function gapLines({ unanswered }: ClusterUsage): readonly string[] {
-  return [...groupBy(unanswered, ({ reason }) => reason)].map(
+  return [...Map.groupBy(unanswered, ({ reason }) => reason)].map(
     ([reason, nodes]) => `figures are missing from ${nameList(nodes.map(({ node }) => node))}: ${reason}`,
   );
 }

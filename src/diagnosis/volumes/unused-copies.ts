@@ -5,7 +5,6 @@
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { timestampMs } from "../../api/time.js";
-import { groupBy } from "../../async/get-or-add.js";
 import { stackOf } from "../../model/labels/stack-labels.js";
 import { applicationOf } from "../../model/stacks/stack-application.js";
 import { hasEnded, isWanted } from "../../model/task-states.js";
@@ -57,7 +56,7 @@ export function leftVolumeProblems(snapshot: ClusterSnapshot, nowMs: number): re
   const { services: held = [], awaitedNodeIds = [] } = snapshot.holds?.recovery ?? {};
   if (held.length + awaitedNodeIds.length > 0) return [];
   const pinOf = new Map(pins.pins.map((pin) => [pin.name, pin]));
-  const usesOf = groupBy(pins.uses, ({ volume }) => volume);
+  const usesOf = Map.groupBy(pins.uses, ({ volume }) => volume);
   const mounted = new Set(
     [...snapshot.tasks.values()]
       .filter((task) => isWanted(task) || !hasEnded(task))
@@ -69,7 +68,7 @@ export function leftVolumeProblems(snapshot: ClusterSnapshot, nowMs: number): re
     if (mayBeShared && (holderId ? holderId !== nodeId : usesOf.has(name))) return false;
     return snapshot.nodes.has(nodeId) && !mounted.has(`${nodeId}/${name}`) && !isPutAside(name);
   });
-  return [...groupBy(unused, ({ name }) => name)].flatMap(([name, copies]): Problem | [] => {
+  return [...Map.groupBy(unused, ({ name }) => name)].flatMap(([name, copies]): Problem | [] => {
     const pin = pinOf.get(name);
     if (pin?.moveId || pin?.doubt || pin?.recoveryDoubt) return [];
     const volume = { snapshot, name, pin, copies };

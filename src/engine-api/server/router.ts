@@ -70,7 +70,7 @@ function patternOf<R extends Pick<Route, "path">>(route: R): Pattern<R> {
   const source = route.path
     .split(/(\{\w+\})/)
     .map((part) => {
-      if (!part.startsWith("{")) return part.replaceAll(/[.*+?^$()|[\]\\]/g, "\\$&");
+      if (!part.startsWith("{")) return RegExp.escape(part);
       names.push(part.slice(1, -1));
       return one;
     })

@@ -26,7 +26,7 @@ export async function* inType(type: string, lines: AsyncIterable<Uint8Array>): A
   if (type !== SEQUENCE) return yield* lines;
   for await (const part of lines) {
     const records: Uint8Array[] = [];
-    for (let start = 0; start < part.length; ) {
+    for (let start = 0; start < part.length;) {
       const end = part.indexOf(NEWLINE, start) + 1 || part.length;
       records.push(RECORD_SEPARATOR, part.subarray(start, end));
       start = end;

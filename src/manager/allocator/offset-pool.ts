@@ -208,7 +208,7 @@ export class OffsetPool {
   }
 
   #chooseBetween(start: number, end: number, wanted: number): void {
-    for (let offset = start; this.#needsMoreSpare(wanted); ) {
+    for (let offset = start; this.#needsMoreSpare(wanted);) {
       const first = this.#taken.nextAbsent(offset, end);
       if (first === undefined) return;
       const limit = Math.min(end, first + wanted - this.#spare.count);

@@ -21,14 +21,7 @@ import type { SpecRules } from "./validation/service-labels.js";
  * know before a write, and leaves out the ports, networks, secrets and configs that the same deployment would make valid.
  */
 export type WritePath =
-  | "create"
-  | "update"
-  | "dry-run"
-  | "rollback-to"
-  | "rollback"
-  | "docker-leader"
-  | "docker-rollback"
-  | "advice";
+  "create" | "update" | "dry-run" | "rollback-to" | "rollback" | "docker-leader" | "docker-rollback" | "advice";
 
 /** The paths on which a client has written the specification. */
 export const WRITTEN: readonly WritePath[] = ["create", "update", "dry-run", "docker-leader"];

@@ -98,7 +98,7 @@ export class DebouncedFlusher<Key> {
 
   async #round(due: readonly Key[]): Promise<void> {
     this.#isInRound = true;
-    for (let i = 0; i < due.length; ) {
+    for (let i = 0; i < due.length;) {
       await this.#turns.next();
       if (this.#stopped) return;
       const endMs = performance.now() + SLICE_MS;

@@ -8,8 +8,7 @@ import { isWanted, stateOf } from "../task-rules/task-life.js";
 import { specDependencies, type TaskDependency } from "../task-rules/task-references.js";
 
 export type DependencyObject =
-  | { readonly kind: "secret"; readonly object: Secret }
-  | { readonly kind: "config"; readonly object: Config };
+  { readonly kind: "secret"; readonly object: Secret } | { readonly kind: "config"; readonly object: Config };
 
 const NOTHING: readonly TaskDependency[] = [];
 /** Results are cached by specification, because the tasks of a service share theirs. */

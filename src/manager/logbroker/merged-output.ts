@@ -55,7 +55,7 @@ export class MergedOutput {
   passOn(): void {
     while (!this.#hasEnded && !this.#stream.blocked && this.#merge.isReady) {
       const messages: LogMessage[] = [];
-      for (let bytes = 0; bytes < BATCH_BYTES && this.#merge.isReady; ) {
+      for (let bytes = 0; bytes < BATCH_BYTES && this.#merge.isReady;) {
         const some = this.#merge.take(BATCH_LINES);
         for (const { data } of some) bytes += data.length;
         messages.push(...some);

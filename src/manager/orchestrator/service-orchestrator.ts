@@ -98,7 +98,7 @@ export class ServiceOrchestrator implements Reconciler {
     }
     if (this.#clock.now() >= this.#retryAtMs) this.#retryWaiting();
     await this.#removeOrphans();
-    for (let done = 0; this.#dirty.size > 0 && done < MAX_STEPS_PER_TURN; ) {
+    for (let done = 0; this.#dirty.size > 0 && done < MAX_STEPS_PER_TURN;) {
       const [reconciler] = this.#dirty;
       this.#dirty.delete(reconciler!);
       // A service that a feature gives back gets a new reconciler with that change.

@@ -4,7 +4,7 @@ import {
   type PortConfig,
   PortConfig_PublishMode as PublishMode,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { getOrAdd, groupBy } from "../../async/get-or-add.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import { portKey, type StoreReader } from "../../store/tables.js";
 
 export interface PortConflict {
@@ -29,7 +29,7 @@ export function findPortConflict(
     if (ours.publishedPort === 0) continue;
     for (const service of read.find("service", "publishedPort", portKey(ours))) {
       if (service.id === serviceId) continue;
-      const port = getOrAdd(known, service.id, () => groupBy(portsOf(service), portKey))
+      const port = getOrAdd(known, service.id, () => Map.groupBy(portsOf(service), portKey))
         .get(portKey(ours))
         ?.find((theirs) => theirs.publishMode !== PublishMode.HOST || ours.publishMode !== PublishMode.HOST);
       if (port) return { service, port };

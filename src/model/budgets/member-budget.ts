@@ -2,7 +2,6 @@
 import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { groupBy } from "../../async/get-or-add.js";
 import { nodeMatches, parseConstraints } from "../constraint.js";
 import { nodeNameOrId } from "../nodes/node-name.js";
 import { readinessOf } from "../readiness/readiness.js";
@@ -82,12 +81,12 @@ export function membersOf(service: Service, view: MemberView): readonly Member[]
   const replicas = wantedTasks(spec!);
   if (replicas === undefined) {
     const constraints = parseConstraints(spec?.task?.placement?.constraints ?? []);
-    return [...groupBy(kept, ({ nodeId }) => nodeId)].flatMap(([nodeId, tasks]) => {
+    return [...Map.groupBy(kept, ({ nodeId }) => nodeId)].flatMap(([nodeId, tasks]) => {
       const node = view.node(nodeId);
       return node && nodeMatches(constraints, node) ? memberOf(`${name}.${nodeNameOrId(node)}`, tasks, view) : [];
     });
   }
-  const slots = groupBy(kept, ({ slot }) => slot);
+  const slots = Map.groupBy(kept, ({ slot }) => slot);
   // A replica whose last task was removed has none until the orchestrator has noticed.
   for (let slot = 1; slots.size < replicas; slot++) if (!slots.has(slot)) slots.set(slot, []);
   return [...slots].sort(([a], [b]) => a - b).map(([slot, tasks]) => memberOf(`${name}.${slot}`, tasks, view));

@@ -53,8 +53,7 @@ const FIRST_KEYS = ["host", "port", "path", "protocol", "weight", "certificate"]
 type Labels = Readonly<Record<string, string>>;
 
 export type CertificateSource =
-  | { readonly kind: "acme" | "private" | "none" }
-  | { readonly kind: "secret"; readonly name: string };
+  { readonly kind: "acme" | "private" | "none" } | { readonly kind: "secret"; readonly name: string };
 
 /** It stands for each of its hosts with each of its paths. */
 export interface HttpRoute {

@@ -2,15 +2,7 @@
 
 /** What carries a label. A "mount" has the labels of a volume in a service's mount. */
 export type LabelPlace =
-  | "service"
-  | "container"
-  | "mount"
-  | "volume"
-  | "cluster"
-  | "node"
-  | "network"
-  | "secret"
-  | "config";
+  "service" | "container" | "mount" | "volume" | "cluster" | "node" | "network" | "secret" | "config";
 
 export interface Label {
   /** A name that ends in a dot stands for all that begin with it. */

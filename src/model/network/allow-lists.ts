@@ -3,7 +3,7 @@
  * tasks outside of its networks. They share one syntax: `203.0.113.0/24, 192.0.2.7:5432, [2001:db8::/32]:53/udp`.
  * Destinations may also be host names: see listed-names.ts. The module is pure.
  */
-import { getOrAdd, groupBy } from "../../async/get-or-add.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import { LastResult } from "../../async/last-result.js";
 import { showInvisible } from "../labels/pasted-names.js";
 import { MAX_PORT, PROTOCOLS, rangeEnds } from "../ports/ports.js";
@@ -113,7 +113,7 @@ export function coversPort(scope: PortScope | undefined, port: TransportPort | u
 export function clientsOf(list: AllowList | undefined, port: TransportPort): readonly AddressRun[] | undefined {
   if (!list) return undefined;
   const scopes = getOrAdd(knownScopes, list, () => [
-    ...groupBy(list.entries, ({ ports }) => scopeText(ports)).values(),
+    ...Map.groupBy(list.entries, ({ ports }) => scopeText(ports)).values(),
   ]);
   const covering = scopes.filter(([entry]) => coversPort(entry!.ports, port));
   if (covering.length === 0) return undefined;
@@ -150,7 +150,7 @@ function newGrants(list: AllowList, edge: ClusterEdge, hostAddresses: readonly s
       .map(({ protocol, port }) => ({ addresses: nodes, ports: { first: port, last: port, protocol } }));
     return [{ addresses: subtractRuns(publicRuns(), nodes), ports }, ...proxies];
   });
-  return [...groupBy(parts, ({ ports }) => scopeText(ports)).values()]
+  return [...Map.groupBy(parts, ({ ports }) => scopeText(ports)).values()]
     .map((group) => ({ addresses: mergeRuns(group.flatMap(({ addresses }) => addresses)), ports: group[0]!.ports }))
     .filter(({ addresses }) => addresses.length > 0);
 }
@@ -178,7 +178,7 @@ export function scopeText(ports: PortScope | undefined): string {
 /** @param runs merged ones, as this module returns them */
 export function hasAddress(runs: readonly AddressRun[], address: string): boolean {
   const ip = parseAddress(address);
-  for (let [low, high] = [0, runs.length]; ip && low < high; ) {
+  for (let [low, high] = [0, runs.length]; ip && low < high;) {
     const middle = (low + high) >> 1;
     const { family, first, last } = runs[middle]!;
     if (family < ip.family || (family === ip.family && last < ip.value)) low = middle + 1;

@@ -128,7 +128,7 @@ function lastFree({ base, size }: AddressPool, taken: readonly IpRange[]): strin
   if (size > MAX_LENGTH) return undefined;
   const pool = rangeOf(base)!;
   const step = 1n << BigInt(32 - size);
-  for (let first = pool.last + 1n - step; first >= pool.first; ) {
+  for (let first = pool.last + 1n - step; first >= pool.first;) {
     const range: IpRange = { family: 4, first, last: first + step - 1n, length: size };
     const other = taken.find((one) => overlaps(range, one));
     if (!other) return formatRange(range);

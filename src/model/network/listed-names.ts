@@ -1,5 +1,5 @@
 /** What the host names in a list of destinations allow. The module is pure. */
-import { getOrAdd, groupBy } from "../../async/get-or-add.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import { canonicalIp } from "./address.js";
 import { type AllowList, type ClusterEdge, coversPort, hasAddress, type PortScope, scopeText } from "./allow-lists.js";
 import { HOST_GATEWAY } from "./extra-hosts.js";
@@ -46,7 +46,7 @@ export function refusesOtherNames(list: AllowList | undefined): boolean {
 export function nameGrantsOf({ entries }: AllowList, { proxyPorts }: ClusterEdge): readonly NameGrant[] {
   const named = entries.filter(({ name }) => name !== undefined);
   const namesOf = (some: typeof named): readonly string[] => [...new Set(some.map(({ name }) => name!))].sort();
-  const outside = [...groupBy(named, ({ ports }) => scopeText(ports)).values()].map(
+  const outside = [...Map.groupBy(named, ({ ports }) => scopeText(ports)).values()].map(
     (group): NameGrant => ({ names: namesOf(group), isOfNodes: false, ports: group[0]!.ports }),
   );
   const proxies = proxyPorts.map(({ protocol, port }): NameGrant => {

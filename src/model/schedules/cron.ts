@@ -54,7 +54,7 @@ export function lastTime(cron: Cron, afterMs: number, untilMs: number): number |
   let found = cron.next(afterMs);
   if (found > untilMs) return undefined;
   // Years may lie between the two, so the rest is halved.
-  for (let endMs = untilMs; cron.next(found) <= endMs; ) {
+  for (let endMs = untilMs; cron.next(found) <= endMs;) {
     const middleMs = Math.floor((found + endMs) / 2);
     const later = cron.next(middleMs);
     if (later <= endMs) found = later;
@@ -117,7 +117,7 @@ function invalid(expression: string, cause: string): CronError {
 
 /** Finds the next moment at which the zone's clocks show a matching time. */
 function nextPassing(nextLocal: Cron["next"], offsetAt: OffsetAt, afterMs: number): number {
-  for (let fromMs = afterMs, offset = offsetAt(afterMs); ; ) {
+  for (let fromMs = afterMs, offset = offsetAt(afterMs); ;) {
     const atMs = nextLocal(fromMs + offset) - offset;
     if (!Number.isFinite(atMs) || offsetAt(atMs) === offset) return atMs;
     const changeMs = offsetChangeMs(offsetAt, fromMs, atMs);

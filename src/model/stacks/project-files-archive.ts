@@ -150,7 +150,7 @@ function split(pieces: readonly Piece[], bits: string): ArchivePart[] {
 }
 
 function* readPieces(text: Buffer): Generator<readonly [Header, Buffer]> {
-  for (let at = 0; at < text.length; ) {
+  for (let at = 0; at < text.length;) {
     const start = text.indexOf("\n", at) + 1;
     const header = JSON.parse(text.toString("utf8", at, start)) as Header;
     const [path, kind, , size, offset] = header;

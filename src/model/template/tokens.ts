@@ -2,15 +2,7 @@
 import { TemplateError } from "./syntax.js";
 
 export type TokenKind =
-  | "text"
-  | "end of action"
-  | "string"
-  | "number"
-  | "variable"
-  | "field"
-  | "word"
-  | "mark"
-  | "end of template";
+  "text" | "end of action" | "string" | "number" | "variable" | "field" | "word" | "mark" | "end of template";
 
 export interface Token {
   readonly kind: TokenKind;
@@ -62,7 +54,7 @@ function readAction(template: string, open: number, start: number, tokens: Token
   };
   const comment = match(COMMENT, template, start);
   let at = start + (comment?.length ?? 0);
-  for (let isApart = false; ; ) {
+  for (let isApart = false; ;) {
     const close = match(CLOSE, template, at);
     if (close !== undefined) {
       if (comment === undefined) tokens.push({ kind: "end of action", text: "}}", at, isApart });

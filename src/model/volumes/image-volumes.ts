@@ -2,7 +2,6 @@
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { type Mount, Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { KeptVolume } from "../../api/generated/tswarm/v1/volumes.js";
-import { groupBy } from "../../async/get-or-add.js";
 import { mountsOf } from "../workload.js";
 import { cleanPath } from "./volume-directories.js";
 
@@ -45,7 +44,7 @@ export function hasChosenMount(spec: ServiceSpec | undefined, path: string): boo
 export function largestAndLast<T extends KeptVolume>(volumes: readonly T[]): readonly (readonly T[])[] {
   const sizeOf = ({ sizeBytes }: T): number => sizeBytes ?? Number.POSITIVE_INFINITY;
   const byAge = volumes.toSorted((a, b) => a.endedMs - b.endedMs);
-  const groups = groupBy(byAge, ({ service, replica, target }) => `${service} ${replica} ${target}`);
+  const groups = Map.groupBy(byAge, ({ service, replica, target }) => `${service} ${replica} ${target}`);
   return [...groups.values()].map((group) => {
     const largest = group.reduce((best, one) => (sizeOf(one) > sizeOf(best) ? one : best));
     return [...new Set([largest, group.at(-1)!])];

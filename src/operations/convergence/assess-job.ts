@@ -1,7 +1,6 @@
 /** Determines the progress of a job's present run, which has converged when every slot has completed. */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { groupBy } from "../../async/get-or-add.js";
 import { isComplete } from "../../model/task-states.js";
 import { createdMs, serviceName } from "../objects.js";
 import { permanentFailure } from "./permanent-failure.js";
@@ -32,7 +31,7 @@ export function assessJob(view: ServiceView): Progress {
 /** Returns the slots. @param tasks the tasks of the present run */
 function slotsOf(tasks: readonly Task[]): SlotProgress[] {
   const kept = tasks.filter(({ desiredState }) => desiredState < TaskState.REMOVE);
-  return [...groupBy(kept, slotKey)]
+  return [...Map.groupBy(kept, slotKey)]
     .map(([key, inSlot]) => slotProgress(key, inSlot))
     .sort((a, b) => a.slot - b.slot || (a.key < b.key ? -1 : 1));
 }

@@ -3,7 +3,6 @@
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState, UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { CheckResult } from "../../api/generated/tswarm/v1/route_checks.js";
-import { groupBy } from "../../async/get-or-add.js";
 import { awaitedStep } from "../../model/hooks/pre-start.js";
 import {
   answerText,
@@ -164,7 +163,7 @@ function slotsOf(
   awaited: (task: Task) => Pick<SlotProgress, "reason" | "isAdvice"> | undefined,
 ): SlotProgress[] {
   const slots: SlotProgress[] = [];
-  for (const [key, inSlot] of groupBy(tasks, slotKey)) {
+  for (const [key, inSlot] of Map.groupBy(tasks, slotKey)) {
     const active = inSlot.filter(({ desiredState }) => desiredState <= TaskState.RUNNING);
     if (active.length === 0) continue;
     const current = active

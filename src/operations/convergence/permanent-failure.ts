@@ -4,7 +4,6 @@
  */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { groupBy } from "../../async/get-or-add.js";
 import { writeAdvice } from "../../model/status/refusal.js";
 import { whyNotRestarted } from "../../model/status/task-facts.js";
 import { taskRefusal } from "../../model/status/task-report.js";
@@ -32,7 +31,7 @@ export function missingPrivilege({ tasks, upToDate }: Pick<ServiceView, "tasks" 
 /** Looks for a slot that cannot run. @returns why a slot will not run, or not complete; undefined while it may */
 export function permanentFailure({ tasks, upToDate }: Pick<ServiceView, "tasks" | "upToDate">): string | undefined {
   const current = tasks.filter(({ id, desiredState }) => upToDate.has(id) && desiredState < TaskState.REMOVE);
-  for (const inSlot of groupBy(current, slotKey).values()) {
+  for (const inSlot of Map.groupBy(current, slotKey).values()) {
     const reason = reasonOf(inSlot.sort((a, b) => createdMs(b) - createdMs(a)));
     if (reason !== undefined) return reason;
   }

@@ -7,7 +7,6 @@ import {
   TaskState,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { LocalView, LocalViewsService } from "../../api/generated/tswarm/v1/local_view.js";
-import { groupBy } from "../../async/get-or-add.js";
 import { isWanted, stateOf } from "../../model/task-states.js";
 import type { Connection } from "../connection.js";
 import { unlessFailed } from "../failure.js";
@@ -74,7 +73,7 @@ export async function tasksNotLost(connection: Connection): Promise<ReadonlyMap<
   if (!view) return undefined;
   const nodes = new Map((await listNodes(connection)).map((node) => [node.id, nodeAsSeen(node, view)]));
   const ran = (await listTasks(connection)).filter((task) => isWanted(task) && stateOf(task) === TaskState.RUNNING);
-  return groupBy(
+  return Map.groupBy(
     ran.filter((task) => ["running", "unknown"].includes(taskAsSeen(task, nodes, view))),
     ({ serviceId }) => serviceId,
   );

@@ -1,7 +1,6 @@
 /** Asks the nodes which copies of volumes hold files. */
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { type KeptVolume, type NodeVolume, VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
-import { groupBy } from "../../async/get-or-add.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import { directoryOf } from "../../model/volumes/volume-directories.js";
@@ -77,12 +76,12 @@ async function sharedDirectories(
   copies: readonly (NodeVolume & NodeLocation)[],
   timeoutMs: number | undefined,
 ): Promise<ReadonlySet<NodeVolume>> {
-  const byName = groupBy(copies, ({ name }) => name);
+  const byName = Map.groupBy(copies, ({ name }) => name);
   const doubtful = copies.filter(({ name }) => directoryOf(name) !== undefined && byName.get(name)!.length > 1);
   const hasTwin = (copy: NodeVolume): boolean =>
     Boolean(copy.copyId) && byName.get(copy.name)!.some((one) => one !== copy && one.copyId === copy.copyId);
   const shared = await Promise.all(
-    [...groupBy(doubtful, ({ nodeId }) => nodeId)].map(async ([nodeId, own]) => {
+    [...Map.groupBy(doubtful, ({ nodeId }) => nodeId)].map(async ([nodeId, own]) => {
       const paths = own.map(({ name }) => directoryOf(name)!);
       const found = await unlessFailed(
         connection.call(VolumeAccessService.findDirectories, { nodeId, paths }, timeoutMs),

@@ -1,7 +1,6 @@
 /** Says when a command stops a second member of a replicated application that has no budget to make it wait. The module is pure. */
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { groupBy } from "../../async/get-or-add.js";
 import { BUDGET_LABEL, GROUP_LABEL, groupOf, hasBudget } from "../../model/budgets/budget-labels.js";
 import { type MemberView, membersOf } from "../../model/budgets/member-budget.js";
 import { normalizedName, parseImage } from "../../model/images/image-reference.js";
@@ -57,10 +56,10 @@ export function groupWarnings(replaced: readonly ReplacedService[]): readonly st
   const candidates = replaced.filter(
     ({ spec }) => groupOf(spec) === undefined && replicasOf(spec) === 1 && pinnedVolumes(spec).length > 0,
   );
-  return [...groupBy(candidates, ({ spec }) => programOf(spec)).values()].flatMap((alike) => {
+  return [...Map.groupBy(candidates, ({ spec }) => programOf(spec)).values()].flatMap((alike) => {
     const members = alike.filter((one) => isMember(one, alike));
     const awaited = ({ after }: ReplacedService) => members.filter(({ name }) => after.includes(name)).map(nameOf);
-    const waves = groupBy(members, (one) => awaited(one).join());
+    const waves = Map.groupBy(members, (one) => awaited(one).join());
     const together = [...waves.values()].find((wave) => wave.length > 1);
     if (!together) return [];
     return `the deployment stops ${nameList(together.map(nameOf))} together; if these services are members of one replicated database, that database may lose its quorum; to stop only one service at a time, give all of them the same label ${GROUP_LABEL}=NAME under deploy.labels`;

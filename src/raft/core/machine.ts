@@ -28,8 +28,7 @@ export type ProposalResult =
   | { readonly accepted: false; readonly reason: ProposalRefusal };
 
 export type MembershipChange =
-  | { readonly kind: "v1"; readonly change: ConfChange }
-  | { readonly kind: "v2"; readonly change: ConfChangeV2 };
+  { readonly kind: "v1"; readonly change: ConfChange } | { readonly kind: "v2"; readonly change: ConfChangeV2 };
 
 export interface FollowerStatus {
   readonly id: MemberId;

@@ -11,8 +11,7 @@ import type { Random } from "./clock.js";
 import type { Member } from "./raft.js";
 
 export type RosterChange =
-  | { readonly kind: "set"; readonly member: RaftMember }
-  | { readonly kind: "removed"; readonly member: RaftMember };
+  { readonly kind: "set"; readonly member: RaftMember } | { readonly kind: "removed"; readonly member: RaftMember };
 
 const EMPTY: ConfState = { voters: [], learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
 

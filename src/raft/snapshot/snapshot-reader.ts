@@ -83,7 +83,7 @@ export class SnapshotReader {
       if (!isIntactFrame(header, sealed)) throw damaged("frame checksum mismatch");
       const content = openFrame(header, sealed, this.#key, number);
       if (!content) throw damaged(`frame ${number} cannot be decrypted with key ${this.keyId}`);
-      for (const reader = new ByteReader(content); !reader.isAtEnd; ) yield reader.bytes(reader.varint());
+      for (const reader = new ByteReader(content); !reader.isAtEnd;) yield reader.bytes(reader.varint());
       offset += FRAME_HEADER_BYTES + header.sealedBytes;
       if (!header.isLast) continue;
       if (offset !== this.sizeBytes) throw damaged("unexpected data after the last frame");

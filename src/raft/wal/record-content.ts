@@ -78,7 +78,7 @@ export function encodeContent(content: RecordContent): Buffer {
 export function decodeContent(bytes: Buffer): RecordContent {
   const entries: Entry[] = [];
   const content: { -readonly [Key in keyof RecordContent]: RecordContent[Key] } = { entries };
-  for (const reader = new ByteReader(bytes); !reader.isAtEnd; ) {
+  for (const reader = new ByteReader(bytes); !reader.isAtEnd;) {
     const kind = reader.byte();
     const length = reader.varint();
     if (kind === KIND.entry) entries.push(readEntry(reader.part(length)));

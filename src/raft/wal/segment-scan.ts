@@ -77,7 +77,7 @@ export function nextRecord(segment: Buffer, from: number): number | undefined {
 
 /** Whether there is a sector whose part in [start, end) is all zeros. */
 function hasBlankSector(segment: Buffer, start: number, end: number): boolean {
-  for (let at = start; at < end; ) {
+  for (let at = start; at < end;) {
     const next = Math.min(end, (Math.floor(at / SECTOR_BYTES) + 1) * SECTOR_BYTES);
     if (isZero(segment, at, next)) return true;
     at = next;

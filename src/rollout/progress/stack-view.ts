@@ -1,7 +1,6 @@
 /** Reads the state of all services of a stack with a fixed number of calls, since a stack may have many. */
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { groupBy } from "../../async/get-or-add.js";
 import { projectRunOf } from "../../model/labels/task-label.js";
 import { hasEnded, isWanted } from "../../model/task-states.js";
 import type { Connection } from "../../operations/connection.js";
@@ -31,7 +30,7 @@ export async function readStackView(connection: Connection, stack: string): Prom
   const downNodes = inState(NodeState.DOWN);
   const known = new Set(services.map(({ id }) => id));
   const isOrphan = (task: Task): boolean => !known.has(task.serviceId) && !isWantedRun(task);
-  const byService = groupBy(tasks, ({ serviceId }) => serviceId);
+  const byService = Map.groupBy(tasks, ({ serviceId }) => serviceId);
   const view = (service: Service): ServiceView => ({
     service,
     tasks: byService.get(service.id) ?? [],

@@ -3,7 +3,6 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { CheckTaskResponse } from "../../api/generated/tswarm/v1/address_check.js";
 import type { Baseline, Baseline_Route } from "../../api/generated/tswarm/v1/deployments.js";
 import type { CheckResult } from "../../api/generated/tswarm/v1/route_checks.js";
-import { groupBy } from "../../async/get-or-add.js";
 import { checkResults, fails, passes, storedResults } from "../../model/ingress/check-results.js";
 import { createdMs, isWanted } from "../../model/task-states.js";
 import type { ServiceView } from "../../operations/convergence/view.js";
@@ -36,7 +35,7 @@ export function answersByRoute(view: ServiceView, fresh: FreshAnswers | undefine
   const answers = checkedTasks(view).flatMap((task) =>
     (fresh?.get(task.id)?.results ?? checkResults(task)).map((result) => ({ task, result })),
   );
-  return [...groupBy(answers, ({ result }) => result.route).values()];
+  return [...Map.groupBy(answers, ({ result }) => result.route).values()];
 }
 
 export function baselineNow({ services }: StackView, fresh: FreshAnswers | undefined): Baseline {

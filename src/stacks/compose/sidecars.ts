@@ -1,7 +1,6 @@
 /** Reads `network_mode: service:…`, and joins such services with those whose networks they use. */
 import { isDeepStrictEqual } from "node:util";
 import { Placement } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { groupBy } from "../../async/get-or-add.js";
 import { ownerName } from "../../model/sidecars.js";
 import type { StackService } from "../../rollout/stack.js";
 import type { Field } from "./field.js";
@@ -19,7 +18,7 @@ export function ownerKey(service: Field): string | undefined {
  */
 export function withSidecars(services: readonly StackService[], section: Field): readonly StackService[] {
   const sandboxOf = ({ spec }: StackService) => ownerName(spec.task) ?? spec.annotations?.name;
-  const groups = groupBy(services, sandboxOf);
+  const groups = Map.groupBy(services, sandboxOf);
   return services.map((service) => {
     const group = groups.get(sandboxOf(service))!;
     const joined = group.length > 1 ? withConstraintsOf(group, service) : service;

@@ -1,7 +1,6 @@
 /** Warns of volumes whose data no service mounts after a deployment, because their service was renamed or removed. */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { groupBy } from "../../async/get-or-add.js";
 import { serverVolumes } from "../../model/volumes/database-servers.js";
 import { isPutAside } from "../../model/volumes/volume-needs.js";
 import { slotUser } from "../../model/volumes/volume-use.js";
@@ -62,7 +61,9 @@ export async function leftByUndo(connection: Connection, { services }: StackPlan
   const copies = facts.copies.filter(
     ({ name }) => added.some((use) => use.name === name) && facts.pins.uses.every(({ volume }) => volume !== name),
   );
-  return [...groupBy(copies, ({ name }) => name)].map(([name, own]) => stayingText({ name, where: nodesText(own) }));
+  return [...Map.groupBy(copies, ({ name }) => name)].map(([name, own]) =>
+    stayingText({ name, where: nodesText(own) }),
+  );
 }
 
 /** Warns when a stack that was removed returns with a new volume, and without one that it has filled. */
@@ -76,7 +77,7 @@ function leftByFormerServices(plan: StackPlan, kept: ReadonlySet<string>, facts:
   const copies = facts.copies.filter(
     ({ stack, name }) => stack === plan.stack && !named.has(name) && !isPutAside(name),
   );
-  return [...groupBy(copies, ({ name }) => name)].map(
+  return [...Map.groupBy(copies, ({ name }) => name)].map(
     ([name, own]) => `no service mounts volume ${name} of this stack any more; its data stays on ${nodesText(own)}`,
   );
 }

@@ -9,7 +9,6 @@ import {
   Privileges_AppArmorOpts_AppArmorMode as AppArmor,
   Privileges_SeccompOpts_SeccompMode as Seccomp,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { groupBy } from "../../async/get-or-add.js";
 import { readHostPrivileges } from "../../model/privileges/host-privileges.js";
 import { unmasksSystemPaths } from "../../model/privileges/system-paths.js";
 import { containerOf } from "../../model/workload.js";
@@ -42,7 +41,7 @@ export function newRights({ stack, services }: StackPlan, live: Pick<LiveObjects
 
 /** Describes the rights of each service: `service shop_web gains privileged: true, devices: /dev/fuse`. */
 export function rightsTexts(rights: readonly NewRight[]): readonly string[] {
-  return [...groupBy(rights, ({ service }) => service)].map(
+  return [...Map.groupBy(rights, ({ service }) => service)].map(
     ([service, own]) => `service ${service} gains ${own.map(({ key, value }) => `${key}: ${value}`).join(", ")}`,
   );
 }

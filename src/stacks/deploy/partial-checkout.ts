@@ -2,7 +2,7 @@
  * Reads a project in a checkout that lacks its variables and private files, as a pipeline's does. The files are read
  * twice, with other stand-ins for what is missing. A setting is known if both readings agree on it.
  */
-import { getOrAdd, groupBy } from "../../async/get-or-add.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import type { Stack } from "../../rollout/stack.js";
 import { loadStack } from "../compose/load.js";
 import { StackFileError } from "../compose/node.js";
@@ -93,7 +93,7 @@ function readWith(
 
 /** A mistake in the files gives the same error for each valid value of the variable that was blamed for it. */
 function commonest(errors: readonly StackFileError[]): StackFileError {
-  const groups = [...groupBy(errors, ({ message }) => message).values()];
+  const groups = [...Map.groupBy(errors, ({ message }) => message).values()];
   return groups.sort((a, b) => b.length - a.length)[0]![0]!;
 }
 

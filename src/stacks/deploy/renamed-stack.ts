@@ -1,7 +1,7 @@
 /** Warns when a new stack is probably another one renamed: its volumes get new names, and start empty. Pure. */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { getOrAdd, groupBy } from "../../async/get-or-add.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import { applicationOf } from "../../model/stacks/stack-application.js";
 import { tsctl } from "../../model/text/shell-quote.js";
 import { slotUser, tasksAtOnce, type VolumeUse, volumeBinding, volumeUses } from "../../model/volumes/volume-use.js";
@@ -37,7 +37,7 @@ export function formerStacks(
   services: readonly Service[],
   { pins, uses }: Pins,
 ): readonly FormerStack[] {
-  const deployed = groupBy(services, stackOf);
+  const deployed = Map.groupBy(services, stackOf);
   if (deployed.has(stack)) return [];
   const withData = pins.filter(({ hasData }) => hasData);
   const own = applicationOf(stack, specs);

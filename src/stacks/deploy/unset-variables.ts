@@ -4,7 +4,6 @@
  */
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { attempt } from "../../async/attempt.js";
-import { groupBy } from "../../async/get-or-add.js";
 import { PRE_START_LABEL, stepsOf } from "../../model/hooks/pre-start.js";
 import { pushedName } from "../../operations/image/short-names.js";
 import { type LiveObjects, nameOf, stackOf } from "../../rollout/plan/live-stack.js";
@@ -102,7 +101,7 @@ const NAMED_FIELD = /^((?:container )?label|secret|config|network) (\S+)$/;
 
 /** Returns a text without values for each variable. @param effect the words between it and its fields */
 export function changeTexts(changes: readonly UnsetChange[], effect: string): readonly string[] {
-  return [...groupBy(changes, ({ variable }) => variable)].map(([variable, own]) => {
+  return [...Map.groupBy(changes, ({ variable }) => variable)].map(([variable, own]) => {
     const fields = shortList(
       own.map(({ service, field }) => `${field.replace(NAMED_FIELD, '$1 "$2"')} of service ${service}`),
     );
@@ -170,7 +169,7 @@ function dependentFields(
 
 /** Describes the services as the files have them, with the contents of their secrets and configs. */
 export function fieldsOfStack({ name, services, secrets, configs }: Stack): ReadonlyMap<string, SpecFields> {
-  const payloads = groupBy([...secrets, ...configs], (spec) => nameOf({ spec }));
+  const payloads = Map.groupBy([...secrets, ...configs], (spec) => nameOf({ spec }));
   const content = (one: string) => [one, ...(payloads.get(one) ?? []).map(({ data }) => data.toString("hex"))].join();
   const naming: ObjectNaming = { network: (one) => one, payload: (_, one) => content(one) };
   return new Map(

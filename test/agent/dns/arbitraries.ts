@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { TYPE } from "../../../src/agent/dns/constants.js";
 import type { DnsMessage, Edns, RecordData, ResourceRecord } from "../../../src/agent/dns/message.js";
 

@@ -7,12 +7,14 @@ import { encodeName, foldCase, nameKey, nameText, readName } from "../../../src/
 import { forAll } from "../../for-all.js";
 import { anyMessage, anyName } from "./arbitraries.js";
 
-test("a message survives an encode and parse round trip", (t) => {
-  forAll(t, [anyMessage], { numRuns: 2000 }, (message) => t.deepEqual(parseMessage(encodeMessage(message)), message));
+test("a message survives an encode and parse round trip", async (t) => {
+  await forAll(t, [anyMessage], { numRuns: 2000 }, (message) =>
+    t.deepEqual(parseMessage(encodeMessage(message)), message),
+  );
 });
 
-test("a name survives an encode and parse round trip", (t) => {
-  forAll(t, [anyName], (name) => {
+test("a name survives an encode and parse round trip", async (t) => {
+  await forAll(t, [anyName], (name) => {
     const wire = encodeName(name);
     t.deepEqual(readName(wire, 0), { name, end: wire.length });
   });

@@ -35,7 +35,7 @@ export class FakeUpstream {
     });
     const tcp: Server = await listenTcp(host, { address, port: 53 }, (socket) => {
       const reader = new FrameReader();
-      socket.on("data", (chunk) => {
+      socket.on("data", (chunk: Buffer) => {
         for (const bytes of reader.push(chunk)) {
           const answer = upstream.#answer("tcp", bytes);
           if (answer) socket.write(frame(answer));

@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { DnsFormatError } from "../../../src/agent/dns/format-error.js";
 import { parseMessage } from "../../../src/agent/dns/message-reader.js";
 import { encodeMessage } from "../../../src/agent/dns/message-writer.js";
@@ -12,8 +12,8 @@ import { anyMessage } from "./arbitraries.js";
 import { firstOf, query, shopNames } from "./sandbox.js";
 import "../../seed.js";
 
-test("mutated messages end in a message or a DnsFormatError, and never upset the resolver", (t) => {
-  const originals = fc.sample(anyMessage, { numRuns: 300, seed: 20 }).map(encodeMessage);
+test("mutated messages end in a message or a DnsFormatError, and never upset the resolver", async (t) => {
+  const originals = (await fc.sample(anyMessage, { numRuns: 300, seed: 20 })).map(encodeMessage);
   originals.push(
     query("web"),
     query("4.1.0.10.in-addr.arpa", { type: 12 }),
@@ -42,7 +42,7 @@ test("mutated messages end in a message or a DnsFormatError, and never upset the
   t.true(refused > MUTANTS / 10 && refused < MUTANTS, `${refused} refused`);
 });
 
-test("arbitrary bytes after a valid header either parse or raise a DnsFormatError", (t) => {
+test("arbitrary bytes after a valid header either parse or raise a DnsFormatError", async (t) => {
   const property = fc.property(fc.uint8Array({ maxLength: 300 }), fc.integer({ min: 0, max: 3 }), (tail, count) => {
     const bytes = Buffer.concat([Buffer.of(0, 1, 1, 0, 0, 1, 0, count, 0, count, 0, count), tail]);
     readQuery(bytes);
@@ -53,7 +53,7 @@ test("arbitrary bytes after a valid header either parse or raise a DnsFormatErro
     }
     return true;
   });
-  t.notThrows(() => fc.assert(property, { numRuns: 20_000 }));
+  await t.notThrowsAsync(fc.assert(property, { numRuns: 20_000 }));
 });
 
 /** Flips bytes, sets counts and lengths to odd values, cuts the end, or copies one part over another; one to four times. */

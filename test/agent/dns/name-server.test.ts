@@ -205,7 +205,7 @@ kernelTest(
     await once(connection, "connect");
     const reader = new FrameReader();
     const ids = new Set<number>();
-    connection.on("data", (chunk) => {
+    connection.on("data", (chunk: Buffer) => {
       for (const bytes of reader.push(chunk)) ids.add(parseMessage(bytes).header.id);
     });
     const queries = Array.from({ length: 500 }, (_, id) =>

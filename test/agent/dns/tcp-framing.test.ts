@@ -1,10 +1,10 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { FrameReader, frame } from "../../../src/agent/dns/tcp-framing.js";
 import { forAll } from "../../for-all.js";
 
-test("messages come out of a stream as they went in, however it is cut", (t) => {
-  forAll(
+test("messages come out of a stream as they went in, however it is cut", async (t) => {
+  await forAll(
     t,
     [
       fc.array(fc.uint8Array({ maxLength: 70 }), { maxLength: 8 }),

@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Endpoint, ServiceRow } from "../../../src/agent/cluster-view.js";
 import type { RecordSet } from "../../../src/agent/dns/record-set.js";
 import { buildZone, type NetworkZone } from "../../../src/agent/dns/zone.js";
@@ -52,8 +52,8 @@ const change = fc.oneof(
   fc.record({ put: fc.constant("complete" as const) }),
 );
 
-test("incremental updates give the same zone as a full rebuild", (t) => {
-  forAll(t, [fc.array(change, { maxLength: 40 }), fc.boolean()], { numRuns: 1000 }, (changes, balancesIpv6) => {
+test("incremental updates give the same zone as a full rebuild", async (t) => {
+  await forAll(t, [fc.array(change, { maxLength: 40 }), fc.boolean()], { numRuns: 1000 }, (changes, balancesIpv6) => {
     const view = { services: new Map<string, ServiceRow>(), endpoints: new Map<string, Endpoint>() };
     const zones = new ZoneTable({ balancesIpv6 });
     changes.forEach((one, step) => {

@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { newestOf } from "../../../src/agent/logs/tail-split.js";
 import {
   compactMarks,
@@ -46,13 +46,13 @@ test("the start offset for a time skips no output of that time or later", (t) =>
   for (const [nanos, offset] of table) t.is(offsetSince(MARKS, nanos), offset, `${nanos}`);
 });
 
-test("marks survive a round trip, a torn write and trailing garbage", (t) => {
+test("marks survive a round trip, a torn write and trailing garbage", async (t) => {
   const bytes = encodeMarks(MARKS);
   t.is(bytes.length, MARKS.length * MARK_BYTES);
   t.deepEqual(decodeMarks(bytes), MARKS);
   t.deepEqual(decodeMarks(bytes.subarray(0, -3)), MARKS.slice(0, -1));
   t.deepEqual(decodeMarks(Buffer.concat([bytes, bytes])), MARKS, "the second half goes back");
-  forAll(t, [fc.uint8Array({ maxLength: 200 })], (garbage) => {
+  await forAll(t, [fc.uint8Array({ maxLength: 200 })], (garbage) => {
     const marks = decodeMarks(Buffer.from(garbage));
     marks.forEach((mark, at) => {
       if (at > 0) t.true(mark.offset > marks[at - 1]!.offset && mark.nanos >= marks[at - 1]!.nanos);
@@ -60,20 +60,24 @@ test("marks survive a round trip, a torn write and trailing garbage", (t) => {
   });
 });
 
-test("compaction drops the marks of trimmed output and only lowers the precision of the others", (t) => {
-  forAll(t, [fc.integer({ min: 0, max: 400 }), fc.nat(800), fc.integer({ min: 4, max: 100 })], (count, from, most) => {
-    const marks = Array.from({ length: count }, (_, at) => ({ offset: at * 2 + 1, nanos: BigInt(at) }));
-    const thin = compactMarks(marks, from, most);
-    t.deepEqual(thin.at(-1), marks.at(-1));
-    for (let end = from + 1; end < count * 2; end++) {
-      const exact = timeOf(marks, end);
-      const coarse = timeOf(thin, end);
-      t.true(coarse >= exact && coarse <= exact + 1n, `${end}: ${coarse} for ${exact}`);
-    }
-  });
+test("compaction drops the marks of trimmed output and only lowers the precision of the others", async (t) => {
+  await forAll(
+    t,
+    [fc.integer({ min: 0, max: 400 }), fc.nat(800), fc.integer({ min: 4, max: 100 })],
+    (count, from, most) => {
+      const marks = Array.from({ length: count }, (_, at) => ({ offset: at * 2 + 1, nanos: BigInt(at) }));
+      const thin = compactMarks(marks, from, most);
+      t.deepEqual(thin.at(-1), marks.at(-1));
+      for (let end = from + 1; end < count * 2; end++) {
+        const exact = timeOf(marks, end);
+        const coarse = timeOf(thin, end);
+        t.true(coarse >= exact && coarse <= exact + 1n, `${end}: ${coarse} for ${exact}`);
+      }
+    },
+  );
 });
 
-test("the newest lines of a task are those of both streams together", (t) => {
+test("the newest lines of a task are those of both streams together", async (t) => {
   t.deepEqual(
     newestOf(
       [
@@ -89,7 +93,7 @@ test("the newest lines of a task are those of both streams together", (t) => {
   const list = fc
     .array(fc.bigInt({ min: 0n, max: 20n }), { maxLength: 20 })
     .map((times) => times.sort((a, b) => Number(a - b)));
-  forAll(t, [list, list, fc.nat(45)], (a, b, lines) => {
+  await forAll(t, [list, list, fc.nat(45)], (a, b, lines) => {
     const [ofA, ofB] = newestOf([a, b], lines) as [number, number];
     t.is(ofA + ofB, Math.min(lines, a.length + b.length));
     const all = [...a, ...b].sort((x, y) => Number(x - y));

@@ -1,7 +1,7 @@
 /** Tests how a route check treats servers that reset its stream, or send long pages. */
 import { once } from "node:events";
 import { createServer } from "node:http";
-import { constants, createServer as createHttp2Server } from "node:http2";
+import { constants, createServer as createHttp2Server, type ServerHttp2Stream } from "node:http2";
 import { type AddressInfo, connect, type Server } from "node:net";
 import test from "ava";
 import { httpGet } from "../../../src/agent/network/route-checks/http-get.js";
@@ -31,7 +31,7 @@ for (const [what, code, type, expected] of [
   ["a handler that crashes fails", constants.NGHTTP2_INTERNAL_ERROR, "application/grpc", CheckOutcome.CHECK_NO_ANSWER],
 ] as const) {
   test(what, async (t) => {
-    const server = createHttp2Server().on("stream", (stream, headers) => {
+    const server = createHttp2Server().on("stream", (stream: ServerHttp2Stream, headers) => {
       stream.on("error", () => undefined);
       if (headers[":method"] === "GET") stream.close(code);
       else stream.respond({ "content-type": type }, { endStream: true });

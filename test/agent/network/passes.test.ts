@@ -1,6 +1,6 @@
 /** Tests on the real kernel that passes and resyncs, which read only what has changed, miss nothing. */
 import { writeFileSync } from "node:fs";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { inNamespace, openNamespace } from "../../../netns/namespace.js";
 import { gatewayPortName, networkNamespace, portName, sandboxNamespace } from "../../../overlay/names.js";
 import { until } from "../../../scripts/fabric/poll.js";
@@ -103,7 +103,7 @@ kernelTest("the sandboxes of a quiet node take turns, until the settings of all 
 kernelTest(
   "after each pass of a random series of changes, the kernel has all that is wanted and no more",
   NEEDS,
-  (t) => {
+  async (t) => {
     const { apply, drift } = realPlane(t);
     const { ENDPOINT_CONNECTED, ENDPOINT_ACTIVE, ENDPOINT_DRAINING } = EndpointState;
     // Local and remote tasks share the addresses, as after a task has moved.
@@ -116,7 +116,7 @@ kernelTest(
     });
     let revision = 0;
     t.deepEqual(apply(...START), []);
-    for (const steps of fc.sample(fc.array(step, { minLength: 1, maxLength: 3 }), { seed: 1, numRuns: 80 })) {
+    for (const steps of await fc.sample(fc.array(step, { minLength: 1, maxLength: 3 }), { seed: 1, numRuns: 80 })) {
       const changes = steps.map(({ kind, network: number, host, ...fields }): DataPlaneChange => {
         const taskId = `t${number}x${host}`;
         if (kind === "start") return localTask(taskId, number, host);

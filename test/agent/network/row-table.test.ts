@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { RowTable } from "../../../src/agent/network/rows/row-table.js";
 import { forAll } from "../../for-all.js";
 import { endpoint, serviceRow, update } from "./rows.js";
@@ -46,7 +46,7 @@ test("a change names the networks and services that it touched", (t) => {
   t.deepEqual([...table.apply(update({ removedEndpointIds: ["unknown"] })).networkIds], []);
 });
 
-test("the indexes always agree with a scan of all rows", (t) => {
+test("the indexes always agree with a scan of all rows", async (t) => {
   const step = fc.record({
     id: fc.integer({ min: 0, max: 6 }),
     network: fc.integer({ min: 0, max: 2 }),
@@ -54,7 +54,7 @@ test("the indexes always agree with a scan of all rows", (t) => {
     remove: fc.boolean(),
     complete: fc.boolean(),
   });
-  forAll(t, [fc.array(step, { maxLength: 40 })], { numRuns: 200 }, (steps) => {
+  await forAll(t, [fc.array(step, { maxLength: 40 })], { numRuns: 200 }, (steps) => {
     const table = new RowTable();
     steps.forEach(({ id, network, service, remove, complete }, index) => {
       const row = endpoint({

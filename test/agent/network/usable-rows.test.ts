@@ -1,6 +1,6 @@
 /** Tests that a row which is malformed, or contradicts another one, costs that row alone. */
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { validateService, validateTogether } from "../../../ipvs/validation.js";
 import { macFromAddress } from "../../../overlay/mac-address.js";
 import { wantedProblems } from "../../../overlay/validation.js";
@@ -152,9 +152,9 @@ const ANY_UPDATE = fc.record({
   removedEndpointIds: fc.subarray(["a", "b"]),
 });
 
-test("whatever rows arrive, the overlay and the load balancers accept what follows from them", (t) => {
+test("whatever rows arrive, the overlay and the load balancers accept what follows from them", async (t) => {
   const state = stateOf([task("local", ["n1", "10.0.1.6/24"])]);
-  forAll(t, [fc.array(ANY_UPDATE, { maxLength: 4 })], (updates) => {
+  await forAll(t, [fc.array(ANY_UPDATE, { maxLength: 4 })], (updates) => {
     const filter = new RowFilter(NODE);
     const rows = new RowTable();
     for (const one of updates) {

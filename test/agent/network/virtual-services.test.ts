@@ -1,6 +1,6 @@
 /** Tests which IPv4 and IPv6 services a sandbox balances after each change. */
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { planAborts } from "../../../ipvs/aborts.js";
 import type { VirtualService } from "../../../ipvs/load-balancer.js";
 import { SandboxServices } from "../../../src/agent/network/kernel/sandbox-services.js";
@@ -236,8 +236,8 @@ const anyChange = fc.oneof(
   fc.record({ kind: fc.constant("no-task" as const), number: fc.integer({ min: 10, max: 15 }) }),
 );
 
-test("incremental updates equal a full rebuild, and leave other services untouched", (t) => {
-  forAll(t, [fc.array(anyChange, { maxLength: 30 }), fc.boolean()], { numRuns: 500 }, (changes, isBalanced) => {
+test("incremental updates equal a full rebuild, and leave other services untouched", async (t) => {
+  await forAll(t, [fc.array(anyChange, { maxLength: 30 }), fc.boolean()], { numRuns: 500 }, (changes, isBalanced) => {
     const bed = new Bed(isBalanced ? SIX : new Map());
     changes.forEach((change, revision) => {
       const before = new Map(bed.services.list.map((service) => [service.id, service]));

@@ -1,6 +1,6 @@
 import { execFileSync } from "node:child_process";
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describeExit, parseSignal } from "../../../src/agent/runtime/exit-status.js";
 import { findAccount } from "../../../src/agent/runtime/process/accounts.js";
 import { planTrim } from "../../../src/agent/runtime/process/output-trimmer.js";
@@ -28,10 +28,10 @@ test("signals have names with and without SIG, and numbers", (t) => {
   for (const text of ["", "SIG", "999", "toString", "-9"]) t.is(parseSignal(text), undefined);
 });
 
-test("quoting keeps any text one word for the shell", (t) => {
+test("quoting keeps any text one word for the shell", async (t) => {
   const codePoint = fc.oneof(fc.integer({ min: 1, max: 127 }), fc.integer({ min: 128, max: 0x10ffff }));
   const unit = codePoint.filter((code) => code < 0xd800 || code > 0xdfff).map((code) => String.fromCodePoint(code));
-  forAll(t, [fc.array(fc.string({ unit }))], { numRuns: 50 }, (words) => {
+  await forAll(t, [fc.array(fc.string({ unit }))], { numRuns: 50 }, (words) => {
     const printed = execFileSync("sh", ["-c", `printf '%s\\0' x ${words.map(quote).join(" ")}`], {
       encoding: "utf8",
     });

@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { LogMessage } from "../../../src/api/generated/docker/swarmkit/v1/logbroker.js";
 import { parseSince } from "../../../src/cli/logs/since.js";
 import { MessageReader, writeMessage } from "../../../src/client/rpc/framing.js";
@@ -47,9 +47,9 @@ test("a late line is sorted in among the buffered ones", (t) => {
   t.true(window.isEmpty);
 });
 
-test("the reordering window is bounded in time and size, and drops no line", (t) => {
+test("the reordering window is bounded in time and size, and drops no line", async (t) => {
   const steps = fc.array(fc.tuple(fc.nat(300), fc.array(fc.nat(1000), { maxLength: 5 })), { maxLength: 30 });
-  forAll(t, [steps], (plan) => {
+  await forAll(t, [steps], (plan) => {
     const window = new ReorderWindow();
     const came = new Map<LogMessage, number>();
     let now = 0;
@@ -76,8 +76,8 @@ test("the reordering window is bounded in time and size, and drops no line", (t)
   t.is(window.take(0).length, 10_000 - 2048);
 });
 
-test("messages come out of a stream whole, whatever pieces it comes in", (t) => {
-  forAll(
+test("messages come out of a stream whole, whatever pieces it comes in", async (t) => {
+  await forAll(
     t,
     [
       fc.array(fc.uint8Array({ maxLength: 50 }), { maxLength: 10 }),

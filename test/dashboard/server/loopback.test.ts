@@ -179,10 +179,10 @@ test("tsctl dashboard makes a viewer of a read-only certificate, and ends with C
   const child = spawn(process.execPath, args, { env: {}, stdio: ["ignore", "pipe", "ignore"] });
   t.teardown(() => child.kill("SIGKILL"));
   const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
-  const link: string = (await lines.next()).value;
+  const link = (await lines.next()).value!;
   const client = new Client(new URL(link).origin);
   t.like((await client.logIn(link)).body, { name: "bob", role: "viewer" });
-  t.regex((await lines.next()).value, /#token=/);
+  t.regex((await lines.next()).value!, /#token=/);
   t.like(await client.post("plan", { kind: "drain", nodeId: host!.nodeId }), {
     status: 403,
     body: { message: "a viewer cannot change anything" },

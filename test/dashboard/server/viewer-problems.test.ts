@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { BackupRun_Phase as Phase } from "../../../src/api/generated/tswarm/v1/backups.js";
 import { ClusterImage } from "../../../src/api/generated/tswarm/v1/cluster_images.js";
@@ -113,13 +113,13 @@ const CLUSTERS: fc.Arbitrary<ClusterObjects> = fc
     };
   });
 
-test("a viewer sees the same kinds of problems as an operator, and no hidden value", (t) => {
+test("a viewer sees the same kinds of problems as an operator, and no hidden value", async (t) => {
   const seen = new Set<string>();
   const outline = (snapshot: ClusterSnapshot) =>
     findProblems(snapshot, NOW_MS).map(
       ({ kind, severity, subject, silence }) => `${kind} ${severity} ${subject.name} ${!!silence}`,
     );
-  forAll(t, [CLUSTERS], { numRuns: 300 }, (objects) => {
+  await forAll(t, [CLUSTERS], { numRuns: 300 }, (objects) => {
     t.deepEqual(
       ALL_SOURCES.flatMap(([name]) => (objects[name] ? [] : name)),
       [],

@@ -1,5 +1,5 @@
 /** Generates random service specs as the Engine API returns them. Fields that Docker omits when empty are never generated empty. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 type Json = Readonly<Record<string, unknown>>;
 

@@ -15,7 +15,7 @@ const line = (text: string, stream = 1) =>
 /** Reads frames as docker does. */
 function framesOf(bytes: Buffer): readonly (readonly [stream: number, text: string])[] {
   const frames: [number, string][] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const end = at + 8 + bytes.readUInt32BE(at + 4);
     frames.push([bytes[at]!, bytes.toString("utf8", at + 8, end)]);
     at = end;

@@ -18,8 +18,10 @@ function shown(sent: unknown, version = NEWEST): Json {
   return JSON.parse(JSON.stringify(serviceSpec.encode(ServiceSpec.decode(message), version))) as Json;
 }
 
-test("a specification comes back as it was sent", (t) => {
-  forAll(t, [arbitraryService], { seed: 20_261_220, numRuns: 400 }, (sent) => isDeepStrictEqual(shown(sent), sent));
+test("a specification comes back as it was sent", async (t) => {
+  await forAll(t, [arbitraryService], { seed: 20_261_220, numRuns: 400 }, (sent) =>
+    isDeepStrictEqual(shown(sent), sent),
+  );
 });
 
 /** Recorded from docker 28.2 and an engine 20.10: `docker service create` with some fifty flags. */

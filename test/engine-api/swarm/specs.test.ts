@@ -1,7 +1,7 @@
 /** Specifications of swarms, nodes, secrets, configs and networks: what a client has sent comes back, and nothing else. */
 import { isDeepStrictEqual } from "node:util";
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Network } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import {
   ClusterSpec,
@@ -80,8 +80,8 @@ function shown<M>(codec: Codec<M>, message: Message<M>, sent: unknown): unknown 
 }
 
 function comesBack<M>(what: string, codec: Codec<M>, message: Message<M>, specs: fc.Arbitrary<Json>): void {
-  test(`the specification of a ${what} comes back as it was sent`, (t) => {
-    forAll(t, [specs], SEED, (sent) => isDeepStrictEqual(shown(codec, message, sent), sent));
+  test(`the specification of a ${what} comes back as it was sent`, async (t) => {
+    await forAll(t, [specs], SEED, (sent) => isDeepStrictEqual(shown(codec, message, sent), sent));
   });
 }
 
@@ -90,7 +90,7 @@ comesBack("node", nodeSpec, NodeSpec, node);
 comesBack("config", configSpec, ConfigSpec, config);
 comesBack("secret", secretSpec, SecretSpec, secret);
 
-test("a network is shown as it was created", (t) => {
+test("a network is shown as it was created", async (t) => {
   const sent = all(
     { Name: word, Driver: fc.constant("overlay") },
     {
@@ -103,7 +103,7 @@ test("a network is shown as it was created", (t) => {
       IPAM: all({ Config: fc.array(all({ Subnet: word }, { IPRange: word, Gateway: word }), { maxLength: 2 }) }),
     },
   );
-  forAll(t, [sent], SEED, (wanted) => {
+  await forAll(t, [sent], SEED, (wanted) => {
     const spec = networkFromJson(wanted, NEWEST);
     const kept = NetworkSpec.decode(NetworkSpec.encode(spec).finish());
     // The cluster adopts the requested IPAM configuration unchanged.

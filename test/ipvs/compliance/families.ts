@@ -1,6 +1,6 @@
 /** Tests IPv4 and IPv6 services in one namespace. */
 import type { ExecutionContext } from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { VirtualService } from "../../../ipvs/load-balancer.js";
 import { forAll } from "../../for-all.js";
 import { Conversation, codeOf, outcome } from "./clients.js";
@@ -102,7 +102,7 @@ export function familyTests(declare: Declare, driver: DriverUnderTest): void {
 
   check("any sequence of changes in both families leaves what a fresh start would", async (t, client) => {
     const before = client.inside(() => driver.dump());
-    forAll(
+    await forAll(
       t,
       [fc.array(wantedLists([ip, ip6]), { minLength: 2, maxLength: 6 })],
       { numRuns: driver.sequences },

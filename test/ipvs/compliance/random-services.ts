@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Algorithm, VirtualService } from "../../../ipvs/load-balancer.js";
 import type { FamilyFixture } from "./family-fixture.js";
 

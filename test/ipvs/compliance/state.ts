@@ -1,6 +1,6 @@
 /** Tests the kernel's state: idempotence, drift and repair, adoption, many services, and clearing. */
 import type { ExecutionContext } from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { LoadBalancer, VirtualService } from "../../../ipvs/load-balancer.js";
 import { inNamespace } from "../../../netns/index.js";
 import { forAll } from "../../for-all.js";
@@ -81,7 +81,7 @@ export function stateTests(declare: Declare, driver: DriverUnderTest, cast: Fami
   });
 
   check("any sequence of changes leaves what a fresh start would", async (t, { inside }) => {
-    forAll(
+    await forAll(
       t,
       [fc.array(wantedLists([cast]), { minLength: 2, maxLength: 6 })],
       { numRuns: driver.sequences },

@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { VirtualService } from "../../../ipvs/load-balancer.js";
 import { planChange, planResync, shardsAfter } from "../../../ipvs/nftables/family-tables.js";
 import { firstSlotOf, shardOf, slotOfKey } from "../../../ipvs/nftables/layout.js";
@@ -179,8 +179,8 @@ test("equal states need no operations, and each written object is counted", (t) 
   t.is(countObjects(planTable(EMPTY_TABLE, wantedTable([web(300, { [A]: 1, [B]: 1 })]), new Set(ALL))), 6);
 });
 
-test("slots of different services never share a key", (t) => {
-  forAll(t, [fc.integer({ min: 256, max: 65535 * 256 }), fc.integer({ min: 0, max: 16383 })], (mark, index) => {
+test("slots of different services never share a key", async (t) => {
+  await forAll(t, [fc.integer({ min: 256, max: 65535 * 256 }), fc.integer({ min: 0, max: 16383 })], (mark, index) => {
     const key = firstSlotOf(mark) + index;
     t.true(key <= 0xffffffff);
     t.deepEqual(slotOfKey(shardOf(mark), key), { mark, index });

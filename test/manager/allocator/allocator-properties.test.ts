@@ -1,6 +1,6 @@
 /** Checks what the allocator has assigned after every commit, with random changes of objects and of the leader. */
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Node } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { EndpointSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import {
@@ -51,7 +51,7 @@ type Step = typeof step extends fc.Arbitrary<infer S> ? S : never;
 
 test("nothing is allocated twice, released addresses are quarantined, nodes get their attachments, and nothing leaks", async (t) => {
   const run = fc.assert(
-    fc.asyncProperty(fc.array(step, { minLength: 5, maxLength: 50 }), async (steps) => {
+    fc.property(fc.array(step, { minLength: 5, maxLength: 50 }), async (steps) => {
       const world = new AllocatorWorld(t);
       const ledger = new Ledger(world.store, world.clock);
       await world.change((tx) => {

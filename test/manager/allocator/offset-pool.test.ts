@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ADDRESS_QUARANTINE_MS, OffsetPool } from "../../../src/manager/allocator/offset-pool.js";
 import { forAll } from "../../for-all.js";
 
@@ -79,8 +79,8 @@ const step = fc.record({
   pauseMs: fc.constantFrom(0, 0, 0, 1000, 20_000, ADDRESS_QUARANTINE_MS),
 });
 
-test("no offset is allocated twice or reused during its quarantine, across leader changes", (t) => {
-  forAll(t, [fc.constantFrom(7, 20, 64), fc.array(step, { maxLength: 150 })], { numRuns: 400 }, (size, steps) => {
+test("no offset is allocated twice or reused during its quarantine, across leader changes", async (t) => {
+  await forAll(t, [fc.constantFrom(7, 20, 64), fc.array(step, { maxLength: 150 })], { numRuns: 400 }, (size, steps) => {
     const model = new Model(size);
     for (const { kind, pick, pauseMs } of steps) {
       model.now += pauseMs;

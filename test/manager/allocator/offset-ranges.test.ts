@@ -1,15 +1,15 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { OffsetRanges } from "../../../src/manager/allocator/offset-ranges.js";
 import { forAll } from "../../for-all.js";
 
-test("offset ranges behave like a set of numbers, and round-trip through text", (t) => {
+test("offset ranges behave like a set of numbers, and round-trip through text", async (t) => {
   const step = fc.record({
     kind: fc.constantFrom("add", "delete", "shift"),
     first: fc.nat({ max: 60 }),
     length: fc.integer({ min: 1, max: 9 }),
   });
-  forAll(t, [fc.array(step, { maxLength: 60 })], (steps) => {
+  await forAll(t, [fc.array(step, { maxLength: 60 })], (steps) => {
     const ranges = new OffsetRanges();
     const model = new Set<number>();
     for (const { kind, first, length } of steps) {

@@ -1,13 +1,13 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { SparseBitmap } from "../../../src/manager/allocator/sparse-bitmap.js";
 import { forAll } from "../../for-all.js";
 
-test("a bitmap behaves like a set of numbers", (t) => {
+test("a bitmap behaves like a set of numbers", async (t) => {
   const SIZE = 40_000;
   const index = fc.oneof(fc.integer({ min: 0, max: SIZE - 1 }), fc.integer({ min: 0, max: 70 }));
   const run = fc.tuple(index, fc.integer({ min: 1, max: 3000 }), fc.boolean());
-  forAll(t, [fc.array(run, { maxLength: 20 }), index], { numRuns: 60 }, (runs, from) => {
+  await forAll(t, [fc.array(run, { maxLength: 20 }), index], { numRuns: 60 }, (runs, from) => {
     const bitmap = new SparseBitmap(SIZE);
     const members = new Set<number>();
     for (const [start, length, add] of runs) {

@@ -155,7 +155,7 @@ export class BackupWorld {
   }
 
   async settle(): Promise<void> {
-    for (let seen = ""; seen !== `${this.volumes.store.version} ${this.#calls}`; ) {
+    for (let seen = ""; seen !== `${this.volumes.store.version} ${this.#calls}`;) {
       seen = `${this.volumes.store.version} ${this.#calls}`;
       await this.backups.idle();
       await this.volumes.settle();

@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { DeadlineWheel } from "../../../src/async/deadline-wheel.js";
 import { forAll } from "../../for-all.js";
 
@@ -11,8 +11,8 @@ const command = fc.oneof(
   fc.record({ kind: fc.constant("pass" as const), ms: fc.nat(800) }),
 );
 
-test("each deadline expires once, never early and less than a slot late, however it is moved", (t) => {
-  forAll(t, [fc.array(command, { maxLength: 200 })], (commands) => {
+test("each deadline expires once, never early and less than a slot late, however it is moved", async (t) => {
+  await forAll(t, [fc.array(command, { maxLength: 200 })], (commands) => {
     const wheel = new DeadlineWheel<number>(SLOT_MS);
     const model = new Map<number, number>();
     let now = 1_000_000;

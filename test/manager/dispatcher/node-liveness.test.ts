@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { NodeStatus_State as NodeState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import {
   NodeLiveness,
@@ -135,8 +135,8 @@ const event = fc.record({
   ms: fc.nat(2500),
 });
 
-test("a node with a session is never declared down, one without is detected in time, and losses are bounded", (t) => {
-  forAll(t, [fc.array(event, { maxLength: 150 })], (events) => {
+test("a node with a session is never declared down, one without is detected in time, and losses are bounded", async (t) => {
+  await forAll(t, [fc.array(event, { maxLength: 150 })], (events) => {
     const census = new NodeLiveness(() => settings);
     const ids = Array.from({ length: 12 }, (_, i) => `n${i}`);
     census.begin(before(...ids), START);

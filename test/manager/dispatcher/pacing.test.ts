@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Debounce, DebouncedFlusher } from "../../../src/manager/dispatcher/debounced-flusher.js";
 import { RegistrationLimit } from "../../../src/manager/dispatcher/registration-limit.js";
 import { SliceScheduler } from "../../../src/store/slice-scheduler.js";
@@ -31,8 +31,8 @@ test("a change that comes alone goes out at once", (t) => {
   t.deepEqual(debounce.due(1199), ["third"]);
 });
 
-test("at any pace of changes the wait has its bound", (t) => {
-  forAll(t, [fc.array(fc.nat(30), { minLength: 1, maxLength: 60 })], (gaps) => {
+test("at any pace of changes the wait has its bound", async (t) => {
+  await forAll(t, [fc.array(fc.nat(30), { minLength: 1, maxLength: 60 })], (gaps) => {
     const debounce = new Debounce<string>();
     let now = 0;
     let firstMs: number | undefined;

@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   countLosses,
   type KnownNode,
@@ -41,8 +41,8 @@ test("old losses do not count, and losses leave the window one by one", (t) => {
   t.is(nextLossCheckMs(nodes, now), now - 1000 + LOSS_WINDOW_MS);
 });
 
-test("silent nodes are all declared down eventually, but never more than the allowed share per window", (t) => {
-  forAll(
+test("silent nodes are all declared down eventually, but never more than the allowed share per window", async (t) => {
+  await forAll(
     t,
     [fc.integer({ min: 1, max: 60 }), fc.array(fc.integer({ min: 0, max: 40_000 }), { maxLength: 200 })],
     (size, pauses) => {

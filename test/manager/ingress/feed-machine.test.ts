@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ProxyReport, ProxyRoute, type ProxyUpdate } from "../../../src/api/generated/tswarm/v1/ingress.js";
 import {
   CERTIFICATE_BYTES_PER_MESSAGE,
@@ -85,14 +85,14 @@ test("nodes share the message of a config, so that it is encoded once", (t) => {
   t.is(machine.next("n1", true, 0), machine.next("n2", true, 0));
 });
 
-test("whatever happens, a node has just the certificates of its config, and one that is not chosen gets none", (t) => {
+test("whatever happens, a node has just the certificates of its config, and one that is not chosen gets none", async (t) => {
   const step = fc.oneof(
     fc.record({ ids: fc.subarray(["a", "b", "c", "d", "e"]) }),
     fc.record({ node: fc.nat(1), isChosen: fc.boolean(), messages: fc.nat(4) }),
     fc.record({ relinked: fc.nat(1) }),
   );
   let largeConfigs = 0;
-  forAll(t, [fc.array(step, { maxLength: 40 })], (steps) => {
+  await forAll(t, [fc.array(step, { maxLength: 40 })], (steps) => {
     const machine = linked("0", "1");
     const fresh = () => ({ revision: 0, held: new Set<string>() });
     const nodes = [fresh(), fresh()];

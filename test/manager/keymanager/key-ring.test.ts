@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Cluster } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import {
   hasAllKeys,
@@ -62,8 +62,8 @@ test("keys of other subsystems are kept, and an incomplete ring is filled", (t) 
   t.deepEqual(ring(whole, SUBSYSTEMS[0])[0], first);
 });
 
-test("Lamport times increase regardless of the clock; SwarmKit's do not encode the rotation time", (t) => {
-  forAll(t, [fc.array(fc.integer({ min: 0, max: 4_000_000_000_000 }), { maxLength: 8 })], (times) => {
+test("Lamport times increase regardless of the clock; SwarmKit's do not encode the rotation time", async (t) => {
+  await forAll(t, [fc.array(fc.integer({ min: 0, max: 4_000_000_000_000 }), { maxLength: 8 })], (times) => {
     let cluster = fresh();
     for (const nowMs of times) {
       const next = withRotatedKeys(cluster, randomBytes, nowMs);

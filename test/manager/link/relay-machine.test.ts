@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Endpoint } from "../../../src/api/generated/tswarm/v1/link.js";
 import { ManagerRelayMachine } from "../../../src/manager/link/relay-machine.js";
 import { forAll } from "../../for-all.js";
@@ -253,8 +253,8 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 4, arbitrary: fc.constant({ kind: "flush" as const }) },
 );
 
-test("in whatever order things happen: in the end everybody sees what was published, and every row is acknowledged", (t) => {
-  forAll(t, [fc.array(step, { maxLength: 120 })], { numRuns: 400 }, (steps) => {
+test("in whatever order things happen: in the end everybody sees what was published, and every row is acknowledged", async (t) => {
+  await forAll(t, [fc.array(step, { maxLength: 120 })], { numRuns: 400 }, (steps) => {
     const world = new RelayWorld(4);
     let revision = 0;
     for (const one of steps) {

@@ -132,7 +132,7 @@ export class RelayWorld {
 
   /** Delivers messages until all queues are empty. */
   settle(): void {
-    for (let busy = true; busy; ) {
+    for (let busy = true; busy;) {
       busy = false;
       for (let i = 1; i <= this.agents.length; i++) while (this.managerReceives(i)) busy = true;
       if (this.flush() > 0) busy = true;

@@ -1,6 +1,6 @@
 /** Compares the orchestrators with simple reference models. */
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import {
   RestartPolicy_RestartCondition as Condition,
@@ -15,14 +15,14 @@ import { around, outcome, slotsOf, type TaskRow, taskSpec, tasksOf } from "./ser
 
 const NODES = { a: "ready", b: "ready", c: "ready", d: "down" } as const;
 
-test("an incrementally updated slot table equals one built from scratch", (t) => {
+test("an incrementally updated slot table equals one built from scratch", async (t) => {
   const change = fc.record({
     id: fc.nat(12),
     slot: fc.integer({ min: 1, max: 6 }),
     wanted: fc.constantFrom<TaskRow["wanted"][]>("RUNNING", "SHUTDOWN", "REMOVE"),
     isRemoval: fc.boolean(),
   });
-  forAll(t, [fc.array(change, { maxLength: 60 })], (changes) => {
+  await forAll(t, [fc.array(change, { maxLength: 60 })], (changes) => {
     const table = new SlotTable(false);
     const tasks = new Map<string, Task>();
     for (const { id, slot, wanted, isRemoval } of changes) {
@@ -54,9 +54,9 @@ test("an incrementally updated slot table equals one built from scratch", (t) =>
   });
 });
 
-test("restart windows: an attempt counts while it lies in the window that ends with the task", (t) => {
+test("restart windows: an attempt counts while it lies in the window that ends with the task", async (t) => {
   const row = fc.record({ at: fc.nat(100), version: fc.constantFrom(1, 2) });
-  forAll(
+  await forAll(
     t,
     [fc.array(row, { minLength: 1, maxLength: 12 }), fc.integer({ min: 1, max: 4 }), fc.nat(60)],
     (rows, maxAttempts, seconds) => {
@@ -73,12 +73,12 @@ test("restart windows: an attempt counts while it lies in the window that ends w
   );
 });
 
-test("scaling down removes the right number of slots, idle ones first, and keeps nodes balanced", (t) => {
+test("scaling down removes the right number of slots, idle ones first, and keeps nodes balanced", async (t) => {
   const row = fc.record({
     node: fc.constantFrom("a", "b", "c", "d", ""),
     state: fc.constantFrom<TaskRow["state"][]>("RUNNING", "STARTING", "FAILED", "PENDING"),
   });
-  forAll(t, [fc.array(row, { maxLength: 30 }), fc.nat(30)], (rows, asked) => {
+  await forAll(t, [fc.array(row, { maxLength: 30 }), fc.nat(30)], (rows, asked) => {
     const slots = slotsOf(tasksOf(rows.map((one, i) => ({ id: `t${i}`, slot: i + 1, ...one }))));
     const surplus = Math.min(asked, slots.length);
     const gone = new Set(outcome(surplusSlots(slots.filter(isOpen), surplus, around(0, NODES))));

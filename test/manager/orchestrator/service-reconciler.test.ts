@@ -108,6 +108,6 @@ test("thousands of slots are created in several passes, which yield regularly", 
   const { one: large, view: look } = reconciler(replicated(1000), running(1000));
   large.resyncAll();
   let pauses = 0;
-  for (const work = large.pass(look); !work.next().done; ) pauses++;
+  for (const work = large.pass(look); !work.next().done;) pauses++;
   t.true(pauses >= 1000 / 50, `${pauses} pauses`);
 });

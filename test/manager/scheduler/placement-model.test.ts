@@ -1,6 +1,6 @@
 /** Compares the scheduler with simple models: checking every node for every task, and starting from scratch. */
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Node, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { FEATURES } from "../../../src/manager/features.js";
@@ -121,7 +121,7 @@ function placeSimply(state: ClusterState, nodes: readonly Node[], group: readonl
 const answers = (decisions: ReturnType<typeof placeAll>) =>
   decisions.map((one) => (one.entry ? one.entry.id : one.reason));
 
-test("placements and reasons match a brute-force check of every node for every task", (t) => {
+test("placements and reasons match a brute-force check of every node for every task", async (t) => {
   const scene = anyNodes.chain((nodes) =>
     fc.record({
       nodes: fc.constant(nodes),
@@ -132,7 +132,7 @@ test("placements and reasons match a brute-force check of every node for every t
       failing: fc.subarray(nodes.map(({ id }) => id)),
     }),
   );
-  forAll(t, [scene], { numRuns: 300 }, ({ nodes, running, fields, count, own, failing }) => {
+  await forAll(t, [scene], { numRuns: 300 }, ({ nodes, running, fields, count, own, failing }) => {
     const make = () => {
       const state = stateOf(nodes, running);
       for (const id of failing) for (let i = 0; i < 5; i++) fail(state, id, i);
@@ -151,7 +151,7 @@ function fail(state: ClusterState, nodeId: string, number: number): void {
   state.see({ ...failing, status: { ...failing.status!, state: TaskState.FAILED } }, NOW);
 }
 
-test("no distribution over zones and racks that is possible is more even", (t) => {
+test("no distribution over zones and racks that is possible is more even", async (t) => {
   const scene = fc
     .array(
       fc.record({
@@ -172,7 +172,7 @@ test("no distribution over zones and racks that is possible is more even", (t) =
         own: fc.boolean(),
       }),
     );
-  forAll(t, [scene], { numRuns: 400 }, ({ shapes, start, count, own }) => {
+  await forAll(t, [scene], { numRuns: 400 }, ({ shapes, start, count, own }) => {
     const fields = { spec: { ...reserves(1e9), ...spreadOver("node.labels.zone", "node.labels.rack") } };
     const nodes = shapes.map(({ zone, rack, room }, i) =>
       labelled(
@@ -240,7 +240,7 @@ type Event =
   | { readonly kind: "place"; readonly service: number; readonly count: number }
   | { readonly kind: "end"; readonly pick: number; readonly isFailure: boolean };
 
-test("incrementally updated state gives the same result as state built from scratch", (t) => {
+test("incrementally updated state gives the same result as state built from scratch", async (t) => {
   const event: fc.Arbitrary<Event> = fc.oneof(
     fc.constantFrom(...IDS).chain((id) => anyNode(id).map((node): Event => ({ kind: "node", node }))),
     fc.constantFrom(...IDS).map((id): Event => ({ kind: "gone", id })),
@@ -252,7 +252,7 @@ test("incrementally updated state gives the same result as state built from scra
     fc.record({ kind: fc.constant("end" as const), pick: fc.nat(1000), isFailure: fc.boolean() }),
   );
   const services = fc.tuple(anyFields, anyFields, anyFields.map(zoned));
-  forAll(t, [services, fc.array(event, { maxLength: 40 })], { numRuns: 300 }, (fields, events) => {
+  await forAll(t, [services, fc.array(event, { maxLength: 40 })], { numRuns: 300 }, (fields, events) => {
     const state = stateOf([]);
     const rankings = new Rankings(state);
     const nodes = new Map<string, Node>();
@@ -326,8 +326,8 @@ function byZone(list: readonly string[], nodes: ReadonlyMap<string, Node>): read
   return [...zones.values()].sort((a, b) => a - b);
 }
 
-test("shares differ by at most one", (t) => {
-  forAll(
+test("shares differ by at most one", async (t) => {
+  await forAll(
     t,
     [fc.integer({ min: 1, max: 12 }), fc.integer({ min: 0, max: 60 }), fc.boolean()],
     (nodeCount, count, own) => {

@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Node, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { FEATURES } from "../../../src/manager/features.js";
 import type { ClusterState } from "../../../src/manager/scheduler/cluster-state.js";
@@ -85,12 +85,12 @@ test("zones come before nodes", (t) => {
   t.deepEqual(after(nodes, inside, plan(stateOf(nodes, inside), inside, fields)), { a1: 1, a2: 1, a3: 1, b1: 3 });
 });
 
-test("in the end nothing differs by two that could be moved, every move was worth it, and it never takes more than needed", (t) => {
+test("in the end nothing differs by two that could be moved, every move was worth it, and it never takes more than needed", async (t) => {
   const scene = fc.record({
     start: fc.array(fc.integer({ min: 0, max: 8 }), { minLength: 2, maxLength: 7 }),
     limit: fc.integer({ min: 0, max: 40 }),
   });
-  forAll(t, [scene], { numRuns: 300 }, ({ start, limit }) => {
+  await forAll(t, [scene], { numRuns: 300 }, ({ start, limit }) => {
     const ids = start.map((_, i) => `n${i}`);
     const nodes = ids.map((id) => ready(id));
     const tasks = tasksOn(Object.fromEntries(ids.map((id, i) => [id, start[i]!])));

@@ -81,7 +81,7 @@ export class Job {
 
   /** Waits until the leader's loops, which wake each other, have nothing to do. */
   async settle(): Promise<void> {
-    for (let version = -1; version !== this.cluster.manager.store.version; ) {
+    for (let version = -1; version !== this.cluster.manager.store.version;) {
       version = this.cluster.manager.store.version;
       await new Promise((resolve) => setImmediate(resolve));
       await this.cluster.manager.idle();

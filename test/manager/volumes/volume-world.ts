@@ -247,7 +247,7 @@ export class VolumeWorld {
 
   /** Runs the leader and the nodes until both are idle, without advancing the clock. */
   async settle(): Promise<void> {
-    for (let seen = ""; seen !== `${this.store.version} ${this.#calls}`; ) {
+    for (let seen = ""; seen !== `${this.store.version} ${this.#calls}`;) {
       seen = `${this.store.version} ${this.#calls}`;
       for (const loop of this.#loops) await loop.idle();
       for (let turn = 0; turn < 4; turn++) await this.store.turns.next();
@@ -257,7 +257,7 @@ export class VolumeWorld {
 
   /** Lets time pass: the first minute in small steps, the rest at once. */
   async pass(ms: number): Promise<void> {
-    for (let passed = 0; passed < ms; ) {
+    for (let passed = 0; passed < ms;) {
       const step = passed < 60_000 ? TICK_MS : ms - passed;
       passed += step;
       this.clock.advance(step);

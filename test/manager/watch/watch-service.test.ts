@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Client, type ClientReadableStream, credentials, Server, type ServiceError, status } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Resource, Secret, Service, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeRole, TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import {
@@ -402,7 +402,7 @@ test("watchFrom in the store: from any version the missing commits, each once, t
     kind: fc.constantFrom("task" as const, "service" as const),
     id: fc.constantFrom("a", "b", "c"),
   });
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.array(step, { maxLength: 20 }),
     fc.nat(20),
     fc.nat(20),

@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { crc32c } from "../../../src/migrate/docker-state/crc32c.js";
 import { LogReplay, type Position } from "../../../src/migrate/docker-state/log-replay.js";
 import { readSegment, SegmentError } from "../../../src/migrate/docker-state/log-segment.js";
@@ -102,8 +102,8 @@ test("no flipped bit changes what is read without an error", (t) => {
   t.deepEqual([...outcomes].sort(), ["1/1 2/1", "SegmentError"]);
 });
 
-test("a write that ended at a sector leaves the complete records, and is reported", (t) => {
-  forAll(t, [entries, fc.nat()], (records, choice) => {
+test("a write that ended at a sector leaves the complete records, and is reported", async (t) => {
+  await forAll(t, [entries, fc.nat()], (records, choice) => {
     const bytes = logOf(records);
     const end = (1 + (choice % Math.ceil(bytes.length / SECTOR_BYTES))) * SECTOR_BYTES;
     const kept = records.filter((_, at) => logOf(records.slice(0, at + 1)).length <= end);
@@ -113,8 +113,8 @@ test("a write that ended at a sector leaves the complete records, and is reporte
   });
 });
 
-test("zeros before later records are damage", (t) => {
-  forAll(t, [entries, fc.nat(), fc.integer({ min: 16, max: 2000 })], (records, choice, length) => {
+test("zeros before later records are damage", async (t) => {
+  await forAll(t, [entries, fc.nat(), fc.integer({ min: 16, max: 2000 })], (records, choice, length) => {
     const end = logOf(records).length;
     const start = choice % (end - 16);
     const bytes = withZeros(logOf([...records, commit(1)])).fill(0, start, Math.min(end, start + length));

@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   HttpLabelError,
   hasSameHttpLabels,
@@ -195,7 +195,7 @@ test("only the labels of routes count as their change", (t) => {
   t.false(hasSameHttpLabels(labels({ weight: "1" }), labels({})));
 });
 
-test("whatever is accepted has only harmless characters, and reads the same when it is written again", (t) => {
+test("whatever is accepted has only harmless characters, and reads the same when it is written again", async (t) => {
   const sign = fc.oneof(
     { arbitrary: fc.constantFrom(..."abZ09"), weight: 12 },
     fc.constantFrom(..."./,*-_~", ...SYNTAX),
@@ -211,6 +211,6 @@ test("whatever is accepted has only harmless characters, and reads the same when
     const again = labels({ host: routing.hosts.join(), path: routing.routes[0].paths.join(), certificate: "private" });
     t.deepEqual(parseHttpRouting(again), routing);
   });
-  fc.assert(property, { numRuns: 1000 });
+  await fc.assert(property, { numRuns: 1000 });
   t.true(accepted > 100, `${accepted} of 1000 were accepted`);
 });

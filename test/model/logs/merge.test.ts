@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type MergeLane, OrderedMerge } from "../../../src/model/logs/ordered-merge.js";
 import { forAll } from "../../for-all.js";
 
@@ -60,9 +60,9 @@ test("equal items come out in the order in which their sources were opened", (t)
   );
 });
 
-test("sources in order, offered in any pieces, come out as one sorted list", (t) => {
+test("sources in order, offered in any pieces, come out as one sorted list", async (t) => {
   const source = fc.array(fc.integer({ min: 0, max: 50 }), { maxLength: 30 }).map((list) => list.sort((a, b) => a - b));
-  forAll(t, [fc.array(source, { maxLength: 8 }), fc.integer({ min: 1, max: 7 })], (sources, piece) => {
+  await forAll(t, [fc.array(source, { maxLength: 8 }), fc.integer({ min: 1, max: 7 })], (sources, piece) => {
     const merge = numbers();
     const left = sources.map((list) => [...list]);
     const lanes: MergeLane<number>[] = [];

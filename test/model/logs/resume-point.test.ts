@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { LogMessage, LogStream } from "../../../src/api/generated/docker/swarmkit/v1/logbroker.js";
 import { nanosOf, timestampOfNanos } from "../../../src/api/time.js";
 import { linesOfTail, notice, tailOf } from "../../../src/model/logs/log-protocol.js";
@@ -14,9 +14,9 @@ const line = (taskId: string, nanos: number, text = "", stream = LogStream.LOG_S
     data: Buffer.from(text),
   });
 
-test("after a break a log that is read again from any earlier line gives what is new, and nothing twice", (t) => {
+test("after a break a log that is read again from any earlier line gives what is new, and nothing twice", async (t) => {
   const log = fc.array(fc.tuple(fc.constantFrom("a", "b"), fc.integer({ min: 0, max: 3 })), { maxLength: 30 });
-  forAll(t, [log, fc.nat(30), fc.nat(30)], (steps, first, back) => {
+  await forAll(t, [log, fc.nat(30), fc.nat(30)], (steps, first, back) => {
     let now = 0;
     const lines = steps.map(([task, step], number) => {
       now += step;

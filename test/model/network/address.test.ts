@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { bytesToIp } from "../../../native-bindings/address-text.js";
 import {
   canonicalIp,
@@ -70,16 +70,16 @@ for (const [scope, texts] of [
   });
 }
 
-test("addresses are written as the kernel side writes them, whose texts they are compared with", (t) => {
-  forAll(t, [fc.array(fc.constantFrom(0, 0, 1, 0xab, 0xffff), { minLength: 8, maxLength: 8 })], (groups) => {
+test("addresses are written as the kernel side writes them, whose texts they are compared with", async (t) => {
+  await forAll(t, [fc.array(fc.constantFrom(0, 0, 1, 0xab, 0xffff), { minLength: 8, maxLength: 8 })], (groups) => {
     const bytes = Buffer.alloc(16);
     groups.forEach((group, at) => void bytes.writeUInt16BE(group, at * 2));
     return formatIp(6, BigInt(`0x${bytes.toString("hex")}`)) === bytesToIp(bytes);
   });
 });
 
-test("an address is the same after it was written and read", (t) => {
-  forAll(t, [fc.bigInt({ min: 0n, max: 2n ** 128n - 1n })], (value) => {
+test("an address is the same after it was written and read", async (t) => {
+  await forAll(t, [fc.bigInt({ min: 0n, max: 2n ** 128n - 1n })], (value) => {
     const four = value & 0xffffffffn;
     return (
       parseAddress(formatIp(6, value))?.value === value &&

@@ -1,6 +1,6 @@
 import { deepStrictEqual } from "node:assert";
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { FILTERS } from "../../../src/manager/scheduler/filters.js";
 import { type Hold, isPassing, type Refusal, readRefusal, writeRefusal } from "../../../src/model/status/refusal.js";
 import { forAll } from "../../for-all.js";
@@ -63,9 +63,9 @@ const text = fc
   .map((parts) => parts.join(""));
 const RUNS = { numRuns: 1000 };
 
-test("a refusal survives writing and reading, whatever its free text says", (t) => {
+test("a refusal survives writing and reading, whatever its free text says", async (t) => {
   const name = fc.stringMatching(/^[a-z0-9][\w.-]{0,12}$/);
-  forAll(t, [fc.constantFrom(...Object.values(SENTENCES)), name, text], RUNS, (sample, other, free) => {
+  await forAll(t, [fc.constantFrom(...Object.values(SENTENCES)), name, text], RUNS, (sample, other, free) => {
     const varied = (_: string, value: unknown): unknown => {
       if (typeof value !== "string") return value;
       return ["data", "h1", "abc", "vpn"].includes(value) ? other : value.replace(HELP.text, () => free);
@@ -75,17 +75,17 @@ test("a refusal survives writing and reading, whatever its free text says", (t) 
   });
 });
 
-test("the objections of all filters survive writing and reading", (t) => {
+test("the objections of all filters survive writing and reading", async (t) => {
   const filter = fc.tuple(fc.constantFrom(...FILTERS), fc.integer({ min: 1 }));
-  forAll(t, [fc.array(filter, { minLength: 1 }), text], (counts, free) => {
+  await forAll(t, [fc.array(filter, { minLength: 1 }), text], (counts, free) => {
     const objections = counts.map(([{ name }, nodes]) => ({ kind: name, nodes }));
     const refusal: Refusal = { kind: "no-node", objections, advice: { kind: "no-runtime", text: free } };
     deepStrictEqual(readRefusal(writeRefusal(refusal)), refusal);
   });
 });
 
-test("any text can be read", (t) => {
-  forAll(t, [fc.oneof(text, fc.string())], RUNS, (sentence) => {
+test("any text can be read", async (t) => {
+  await forAll(t, [fc.oneof(text, fc.string())], RUNS, (sentence) => {
     const refusal = readRefusal(sentence);
     deepStrictEqual(readRefusal(writeRefusal(refusal)), refusal);
   });

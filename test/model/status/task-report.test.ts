@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState, TaskStatus } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { viewerTask } from "../../../src/model/secrets/viewer-forms.js";
@@ -128,8 +128,8 @@ const REPORTS: fc.Arbitrary<TaskReport> = fc.record({
   failure: optional(FAILURES),
 });
 
-test("a report survives writing and reading, also without its field", (t) => {
-  forAll(t, [REPORTS], { numRuns: 2000 }, (report) => {
+test("a report survives writing and reading, also without its field", async (t) => {
+  await forAll(t, [REPORTS], { numRuns: 2000 }, (report) => {
     const written = writeReport(report);
     assert.deepEqual(stated(readReport({ ...written, report: undefined })), stated(report));
     const sent = TaskStatus.decode(TaskStatus.encode(TaskStatus.fromPartial(written)).finish());
@@ -155,9 +155,9 @@ test("a viewer gets the codes of a report, and no value in its texts", (t) => {
   t.notRegex(JSON.stringify([seen(status.err), seen("")]), /hunter2/);
 });
 
-test("any error survives reading and writing", (t) => {
+test("any error survives reading and writing", async (t) => {
   const ends = ["task: non-zero exit (1)", "task: non-zero exit (01)", " exited with status 1", ": "];
-  forAll(t, [textOf(...WORDS, ...ends, ...Object.values(BEGINNINGS))], { numRuns: 2000 }, (err) => {
+  await forAll(t, [textOf(...WORDS, ...ends, ...Object.values(BEGINNINGS))], { numRuns: 2000 }, (err) => {
     assert.equal(writeReport(readReport({ err })).err, err);
   });
 });

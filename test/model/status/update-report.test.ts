@@ -1,6 +1,6 @@
 import { deepStrictEqual } from "node:assert";
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Service } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import {
   UpdateStatus_UpdateState as UpdateState,
@@ -129,16 +129,16 @@ const report = fc.oneof(
 const plain = (value: unknown): unknown => JSON.parse(JSON.stringify(value).replaceAll(";", ","));
 const RUNS = { numRuns: 1000 };
 
-test("a report survives writing and reading, whatever its free text says", (t) => {
-  forAll(t, [report, name], RUNS, (one, service) => {
+test("a report survives writing and reading, whatever its free text says", async (t) => {
+  await forAll(t, [report, name], RUNS, (one, service) => {
     deepStrictEqual(plain(readUpdate({ message: writeUpdate(one) })), plain(one));
     const failure = { kind: "update-paused", service, report: one } as const;
     deepStrictEqual(plain(readUpdateFailure({ message: writeUpdateFailure(failure) })), plain(failure));
   });
 });
 
-test("the data of a status says what its message says, and is read in place of words that are nonsense", (t) => {
-  forAll(t, [report, fc.constantFrom(ROUTE, undefined)], RUNS, (one, awaited) => {
+test("the data of a status says what its message says, and is read in place of words that are nonsense", async (t) => {
+  await forAll(t, [report, fc.constantFrom(ROUTE, undefined)], RUNS, (one, awaited) => {
     const written = withWait(one, awaited);
     const data = { ...startedUpdate(UpdateState.PAUSED, written, 0).report, checksum: checksumOf("nonsense", "") };
     const sent = UpdateStatus.encode(UpdateStatus.fromPartial({ message: "nonsense", report: data })).finish();
@@ -153,8 +153,8 @@ test("data that is stale, incomplete or of an unknown kind gives way to the mess
     t.deepEqual(readUpdate({ ...status, report: { ...status.report!, ...change } }), late(ROUTE));
 });
 
-test("any message can be read, and the leader has nothing to change after it has written a wait once", (t) => {
-  forAll(t, [text, fc.constantFrom(ROUTE, undefined)], RUNS, (message, awaited) => {
+test("any message can be read, and the leader has nothing to change after it has written a wait once", async (t) => {
+  await forAll(t, [text, fc.constantFrom(ROUTE, undefined)], RUNS, (message, awaited) => {
     const noted = (one: string): string => writeUpdate(withWait(readUpdate({ message: one }), awaited));
     return noted(noted(message)) === noted(message);
   });
@@ -166,8 +166,8 @@ const paused = (one: UpdateReport, env: readonly string[] = []): Service =>
     updateStatus: startedUpdate(UpdateState.PAUSED, one, 0),
   });
 
-test("a hidden value changes nothing but what is quoted", (t) => {
-  forAll(t, [report, fc.constantFrom(...WORDS)], RUNS, (one, value) => {
+test("a hidden value changes nothing but what is quoted", async (t) => {
+  await forAll(t, [report, fc.constantFrom(...WORDS)], RUNS, (one, value) => {
     const shown = readUpdate(viewerService(paused(one, [`A=${value}`])).updateStatus);
     const unquoted = { quote: () => "" };
     return writeUpdate(shown, unquoted) === writeUpdate(one, unquoted);

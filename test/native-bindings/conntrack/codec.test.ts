@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as ct from "../../../native-bindings/conntrack/constants.js";
 import {
   type ConntrackEntry,
@@ -56,8 +56,8 @@ const entryOf = (address: fc.Arbitrary<string>): fc.Arbitrary<ConntrackEntry> =>
   );
 const entry = fc.oneof(entryOf(fc.ipV4()), entryOf(ipv6));
 
-test("conntrack entries round-trip in both directions", (t) => {
-  forAll(t, [entry], { numRuns: 300 }, (value) => {
+test("conntrack entries round-trip in both directions", async (t) => {
+  await forAll(t, [entry], { numRuns: 300 }, (value) => {
     const bytes = payloadOf((writer) => writeConntrackEntry(writer, value));
     const parsed = parseConntrackEntry(bytes);
     t.deepEqual(parsed, value);
@@ -107,11 +107,11 @@ test("an entry without its tuples is refused", (t) => {
   t.throws(() => parseConntrackEntry(Buffer.alloc(4)), { instanceOf: NetlinkFormatError });
 });
 
-test("mutated entries are read or refused as malformed, nothing else", (t) => {
+test("mutated entries are read or refused as malformed, nothing else", async (t) => {
   const count = parseMutants({
-    samples: fc
-      .sample(entry, { numRuns: 50, seed: 3 })
-      .map((value) => payloadOf((writer) => writeConntrackEntry(writer, value))),
+    samples: (await fc.sample(entry, { numRuns: 50, seed: 3 })).map((value) =>
+      payloadOf((writer) => writeConntrackEntry(writer, value)),
+    ),
     parse: parseConntrackEntry,
     isExpected: (error) => error instanceof NetlinkFormatError,
   });

@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   type GenericFamily,
   parseFamily,
@@ -45,13 +45,13 @@ test("a family name that does not fit its field is refused", (t) => {
   t.throws(() => writeGetFamily(new MessageWriter(), "sixteen-bytes-xx"), { instanceOf: RangeError });
 });
 
-test("a family survives the wire", (t) => {
-  forAll(t, [family], (value) => t.deepEqual(parseFamily(encode(value)), value));
+test("a family survives the wire", async (t) => {
+  await forAll(t, [family], (value) => t.deepEqual(parseFamily(encode(value)), value));
 });
 
-test("mutated answers of the controller are parsed or refused as malformed, nothing else", (t) => {
+test("mutated answers of the controller are parsed or refused as malformed, nothing else", async (t) => {
   let refused = 0;
-  forAll(
+  await forAll(
     t,
     [family, fc.array(fc.tuple(fc.nat(), fc.integer({ min: 0, max: 255 })), { minLength: 20, maxLength: 20 })],
     { numRuns: 500 },

@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { bytesToIp } from "../../../native-bindings/address-text.js";
 import { NFGENMSG_BYTES } from "../../../native-bindings/conntrack/constants.js";
 import {
@@ -41,8 +41,8 @@ function listed(entry: IpsetEntry): Buffer {
   return parseMessages(list.bytes())[0]!.payload;
 }
 
-test("an entry is read as it was written, unless its set was not asked for", (t) => {
-  forAll(t, [entries], { numRuns: 100 }, (entry) => {
+test("an entry is read as it was written, unless its set was not asked for", async (t) => {
+  await forAll(t, [entries], { numRuns: 100 }, (entry) => {
     t.is(parseListPart(listed(entry), ["other"]), undefined);
     return t.deepEqual(parseListPart(listed(entry), [SET.name]), { name: SET.name, entries: [structuredClone(entry)] });
   });

@@ -1,5 +1,5 @@
 /** Random IPVS objects as the kernel could report them. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { decodeAddress } from "../../../native-bindings/ipvs/address.js";
 import type {
   IpvsDestinationReport,

@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { beginGeneric, parseGeneric } from "../../../native-bindings/generic/family.js";
 import { decodeAddress, encodeAddress } from "../../../native-bindings/ipvs/address.js";
 import { parseDestination, writeDestinationReport } from "../../../native-bindings/ipvs/destination-codec.js";
@@ -26,24 +26,28 @@ const encodeService = (value: IpvsServiceReport) => message(1, (writer) => write
 const encodeDestination = (value: IpvsDestinationReport) =>
   message(5, (writer) => writeDestinationReport(writer, value));
 
-test("services survive the wire", (t) => {
-  forAll(t, [service], (value) => t.deepEqual(parseService(attributesOf(encodeService(value))), value));
+test("services survive the wire", async (t) => {
+  await forAll(t, [service], (value) => t.deepEqual(parseService(attributesOf(encodeService(value))), value));
 });
 
-test("destinations survive the wire", (t) => {
-  forAll(t, [destination], (value) => t.deepEqual(parseDestination(attributesOf(encodeDestination(value))), value));
+test("destinations survive the wire", async (t) => {
+  await forAll(t, [destination], (value) =>
+    t.deepEqual(parseDestination(attributesOf(encodeDestination(value))), value),
+  );
 });
 
-test("timeouts survive the wire", (t) => {
+test("timeouts survive the wire", async (t) => {
   const seconds = fc.integer({ min: 0, max: 0xffffffff });
-  forAll(t, [fc.record({ tcpS: seconds, tcpFinS: seconds, udpS: seconds })], (value) =>
+  await forAll(t, [fc.record({ tcpS: seconds, tcpFinS: seconds, udpS: seconds })], (value) =>
     t.deepEqual(parseTimeouts(attributesOf(message(12, (writer) => writeTimeouts(writer, value)))), value),
   );
 });
 
-test("addresses survive the wire", (t) => {
+test("addresses survive the wire", async (t) => {
   for (const family of ["ipv4", "ipv6"] as const) {
-    forAll(t, [addressOf(family)], (address) => t.is(decodeAddress(family, encodeAddress(family, address)), address));
+    await forAll(t, [addressOf(family)], (address) =>
+      t.is(decodeAddress(family, encodeAddress(family, address)), address),
+    );
   }
 });
 
@@ -76,7 +80,7 @@ test("a scheduler name that does not fit its field is refused", (t) => {
   });
 });
 
-test("100,000 mutated messages are read or refused as malformed, nothing else", (t) => {
+test("100,000 mutated messages are read or refused as malformed, nothing else", async (t) => {
   const mutation = fc.tuple(fc.nat(), fc.integer({ min: 0, max: 255 }));
   let read = 0;
   let refused = 0;
@@ -89,7 +93,7 @@ test("100,000 mutated messages are read or refused as malformed, nothing else", 
       refused++;
     }
   };
-  forAll(
+  await forAll(
     t,
     [service, destination, fc.array(mutation, { minLength: 50, maxLength: 50 })],
     { numRuns: 1000 },

@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { NLA_F_NESTED, NLMSG_ERROR } from "../../../native-bindings/netlink/constants.js";
 import { NetlinkFormatError } from "../../../native-bindings/netlink/errors.js";
 import {
@@ -22,8 +22,8 @@ import { forAll } from "../../for-all.js";
 import { parseMutants } from "../mutate.js";
 import { acknowledgement, datagram } from "./scripted-kernel.js";
 
-test("every kind of attribute comes back", (t) => {
-  forAll(
+test("every kind of attribute comes back", async (t) => {
+  await forAll(
     t,
     [
       fc.nat(0xff),

@@ -1,5 +1,5 @@
 /** Random nf_tables objects of every form that the codec writes. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   COMPARE_OPERATORS,
   CT_KEYS,

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { NetlinkFormatError } from "../../../native-bindings/netlink/errors.js";
 import { type NetlinkMessage, parseMessages } from "../../../native-bindings/netlink/message-reader.js";
 import { decodeComment } from "../../../native-bindings/nftables/comment.js";
@@ -43,8 +43,8 @@ test("mutated messages end in an object or a NetlinkFormatError", (t) => {
   t.true(refused > MUTANTS / 10 && refused < MUTANTS, `${refused} refused`);
 });
 
-test("any bytes as the payload of any object", (t) => {
-  forAll(
+test("any bytes as the payload of any object", async (t) => {
+  await forAll(
     t,
     [fc.uint8Array({ maxLength: 200 }), fc.constantFrom(...Object.values(PARSERS))],
     { numRuns: 5000 },

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type NetlinkMessage, parseMessages } from "../../../native-bindings/netlink/message-reader.js";
 import { NftBatch } from "../../../native-bindings/nftables/batch.js";
 import { decodeComment, encodeComment } from "../../../native-bindings/nftables/comment.js";
@@ -10,32 +10,32 @@ import { anyChain, anyElements, anyRule, anySet } from "./arbitraries.js";
 
 const RUNS = { numRuns: 500 };
 
-test("rules read back as they were written", (t) => {
-  forAll(t, [anyRule], RUNS, (rule) => same(parseRule(onlyMessage(new NftBatch().addRule(rule))), rule));
+test("rules read back as they were written", async (t) => {
+  await forAll(t, [anyRule], RUNS, (rule) => same(parseRule(onlyMessage(new NftBatch().addRule(rule))), rule));
 });
 
-test("chains read back as they were written", (t) => {
-  forAll(t, [anyChain], RUNS, (chain) => same(parseChain(onlyMessage(new NftBatch().addChain(chain))), chain));
+test("chains read back as they were written", async (t) => {
+  await forAll(t, [anyChain], RUNS, (chain) => same(parseChain(onlyMessage(new NftBatch().addChain(chain))), chain));
 });
 
-test("sets read back as they were written", (t) => {
-  forAll(t, [anySet], RUNS, (set) => same(parseSet(onlyMessage(new NftBatch().addSet(set))), set));
+test("sets read back as they were written", async (t) => {
+  await forAll(t, [anySet], RUNS, (set) => same(parseSet(onlyMessage(new NftBatch().addSet(set))), set));
 });
 
-test("elements read back as they were written, over as many messages as they take", (t) => {
-  forAll(t, [anyElements], { numRuns: 200 }, (elements) => {
+test("elements read back as they were written, over as many messages as they take", async (t) => {
+  await forAll(t, [anyElements], { numRuns: 200 }, (elements) => {
     const batch = new NftBatch().addElements({ family: "ip", table: "t", name: "s" }, elements);
     const read = changes(batch).flatMap((message) => parseElements(message).elements);
     return same(read, elements);
   });
 });
 
-test("comments read back as they were written; other user data holds none", (t) => {
-  forAll(t, [fc.string({ maxLength: 30, unit: "grapheme" })], RUNS, (comment) => {
+test("comments read back as they were written; other user data holds none", async (t) => {
+  await forAll(t, [fc.string({ maxLength: 30, unit: "grapheme" })], RUNS, (comment) => {
     fc.pre(!comment.includes("\0"));
     return decodeComment(encodeComment(comment)) === comment;
   });
-  forAll(t, [fc.uint8Array({ maxLength: 300 })], RUNS, (bytes) => {
+  await forAll(t, [fc.uint8Array({ maxLength: 300 })], RUNS, (bytes) => {
     const comment = decodeComment(bytes);
     return comment === undefined || typeof comment === "string";
   });

@@ -1,5 +1,5 @@
 /** Generates rtnetlink objects as the kernel would report them, with every field that it always includes. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { AF_INET, AF_INET6 } from "../../../native-bindings/libc.js";
 import type { Address } from "../../../native-bindings/route/address.js";
 import type { BridgeOptions, BridgePortOptions } from "../../../native-bindings/route/bridge.js";

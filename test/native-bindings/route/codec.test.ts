@@ -1,5 +1,5 @@
 import test from "ava";
-import type fc from "fast-check";
+import type * as fc from "fast-check";
 import { NetlinkFormatError } from "../../../native-bindings/netlink/errors.js";
 import type { MessageWriter } from "../../../native-bindings/netlink/message-writer.js";
 import { parseAddress, writeAddress, writeAddressDump } from "../../../native-bindings/route/address.js";
@@ -35,8 +35,8 @@ function roundTrip<T>(
   write: (writer: MessageWriter, value: T) => void,
   parse: (payload: Buffer) => T,
 ): void {
-  test(`${name}: object, bytes, object; and bytes, object, bytes`, (t) => {
-    forAll(t, [values], { numRuns: 300 }, (value) => {
+  test(`${name}: object, bytes, object; and bytes, object, bytes`, async (t) => {
+    await forAll(t, [values], { numRuns: 300 }, (value) => {
       const bytes = payloadOf((writer) => write(writer, value));
       const parsed = parse(bytes);
       t.deepEqual(parsed, value);
@@ -76,14 +76,14 @@ function expectedSpec(spec: LinkSpec): Link {
   return spec.kind === "veth" ? { ...link, vethPeer: expectedLink(spec.peer, "") } : link;
 }
 
-test("a link specification round-trips through its message", (t) => {
-  forAll(t, [random.linkSpec], { numRuns: 300 }, (spec) => {
+test("a link specification round-trips through its message", async (t) => {
+  await forAll(t, [random.linkSpec], { numRuns: 300 }, (spec) => {
     t.deepEqual(parseLink(payloadOf((writer) => writeLinkSpec(writer, spec))), expectedSpec(spec));
   });
 });
 
-test("bridge port options are parsed from IFLA_LINKINFO and from IFLA_PROTINFO", (t) => {
-  forAll(t, [random.bridgePortOptions], (options) => {
+test("bridge port options are parsed from IFLA_LINKINFO and from IFLA_PROTINFO", async (t) => {
+  await forAll(t, [random.bridgePortOptions], (options) => {
     const asked = payloadOf((writer) => writeBridgePortChange(writer, 7, options));
     t.deepEqual(parseLink(asked).port, options);
     const told = Buffer.concat([Buffer.alloc(rt.IFINFOMSG_BYTES), slaveInfo(asked.subarray(rt.IFINFOMSG_BYTES + 4))]);

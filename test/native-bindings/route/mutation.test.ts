@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { NetlinkFormatError } from "../../../native-bindings/netlink/errors.js";
 import { parseMessages } from "../../../native-bindings/netlink/message-reader.js";
 import type { MessageWriter } from "../../../native-bindings/netlink/message-writer.js";
@@ -25,18 +25,23 @@ const captured = cases
   .map((message) => Buffer.from(message.payload));
 
 /** Payloads of random objects, the same on every run. */
-function payloads<T>(values: fc.Arbitrary<T>, write: (writer: MessageWriter, value: T) => void): Buffer[] {
-  return fc.sample(values, { numRuns: 30, seed: 7 }).map((value) => payloadOf((writer) => write(writer, value)));
+async function payloads<T>(
+  values: fc.Arbitrary<T>,
+  write: (writer: MessageWriter, value: T) => void,
+): Promise<Buffer[]> {
+  return (await fc.sample(values, { numRuns: 30, seed: 7 })).map((value) =>
+    payloadOf((writer) => write(writer, value)),
+  );
 }
 
 const PARSERS: readonly (readonly [name: string, samples: readonly Buffer[], parse: (payload: Buffer) => unknown])[] = [
-  ["links", payloads(random.linkSpec, writeLinkSpec), (payload) => parseLink(payload, true)],
-  ["addresses", payloads(random.address, writeAddress), parseAddress],
-  ["routes", payloads(random.route, writeRoute), parseRoute],
-  ["rules", payloads(random.rule, writeRule), parseRule],
-  ["neighbours", payloads(random.neighbour, writeNeighbour), parseNeighbour],
-  ["FDB entries", payloads(random.fdbEntry, writeFdbEntry), parseFdbEntry],
-  ["namespace ids", payloads(fc.nat(9), (writer, id) => writeNamespaceId(writer, 3, id)), parseNamespaceId],
+  ["links", await payloads(random.linkSpec, writeLinkSpec), (payload) => parseLink(payload, true)],
+  ["addresses", await payloads(random.address, writeAddress), parseAddress],
+  ["routes", await payloads(random.route, writeRoute), parseRoute],
+  ["rules", await payloads(random.rule, writeRule), parseRule],
+  ["neighbours", await payloads(random.neighbour, writeNeighbour), parseNeighbour],
+  ["FDB entries", await payloads(random.fdbEntry, writeFdbEntry), parseFdbEntry],
+  ["namespace ids", await payloads(fc.nat(9), (writer, id) => writeNamespaceId(writer, 3, id)), parseNamespaceId],
 ];
 
 for (const [name, samples, parse] of PARSERS) {

@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { bytesToIp } from "../../../native-bindings/address-text.js";
 import { beginGeneric, parseGeneric } from "../../../native-bindings/generic/family.js";
 import { NetlinkFormatError } from "../../../native-bindings/netlink/errors.js";
@@ -62,12 +62,12 @@ function message(write: (writer: MessageWriter) => void): Buffer {
 const attributesOf = (bytes: Buffer): Attributes => parseGeneric(parseMessages(bytes)[0]!.payload).attributes;
 const encode = (value: WireguardDevice) => message((writer) => writeDeviceReport(writer, value));
 
-test("devices survive the wire", (t) => {
-  forAll(t, [device], (value) => t.deepEqual(parseDevice([attributesOf(encode(value))]), value));
+test("devices survive the wire", async (t) => {
+  await forAll(t, [device], (value) => t.deepEqual(parseDevice([attributesOf(encode(value))]), value));
 });
 
-test("a dump of several messages gives one device, and a peer that is continued stays one", (t) => {
-  forAll(t, [device, fc.nat()], (value, at) => {
+test("a dump of several messages gives one device, and a peer that is continued stays one", async (t) => {
+  await forAll(t, [device, fc.nat()], (value, at) => {
     const split = value.peers.length === 0 ? 0 : at % value.peers.length;
     const rest = value.peers.slice(split);
     const cut = rest[0]?.allowedAddresses.slice(0, 1) ?? [];
@@ -83,8 +83,8 @@ test("a dump of several messages gives one device, and a peer that is continued 
   });
 });
 
-test("an encoded peer change parses back to the same peer", (t) => {
-  forAll(t, [fc.uniqueArray(peer, { selector: ({ publicKey }) => publicKey, minLength: 1 })], (peers) => {
+test("an encoded peer change parses back to the same peer", async (t) => {
+  await forAll(t, [fc.uniqueArray(peer, { selector: ({ publicKey }) => publicKey, minLength: 1 })], (peers) => {
     const bytes = message((writer) => {
       writeChange(writer, "wg0", { peers });
       // The decoder requires the interface index, which the kernel's replies include.
@@ -140,24 +140,29 @@ for (const [what, change] of [
   });
 }
 
-test("mutated messages are read or refused as malformed, nothing else", (t) => {
+test("mutated messages are read or refused as malformed, nothing else", async (t) => {
   const mutation = fc.tuple(fc.nat(), fc.integer({ min: 0, max: 255 }));
   let read = 0;
   let refused = 0;
-  forAll(t, [device, fc.array(mutation, { minLength: 50, maxLength: 50 })], { numRuns: 400 }, (value, mutations) => {
-    const bytes = encode(value);
-    for (const [at, byte] of mutations) {
-      const mutated = Buffer.from(bytes);
-      mutated[at % mutated.length] = byte;
-      try {
-        parseDevice([attributesOf(mutated.subarray(0, mutated.length - (at % 5)))]);
-        read++;
-      } catch (error) {
-        if (!(error instanceof NetlinkFormatError)) throw error;
-        refused++;
+  await forAll(
+    t,
+    [device, fc.array(mutation, { minLength: 50, maxLength: 50 })],
+    { numRuns: 400 },
+    (value, mutations) => {
+      const bytes = encode(value);
+      for (const [at, byte] of mutations) {
+        const mutated = Buffer.from(bytes);
+        mutated[at % mutated.length] = byte;
+        try {
+          parseDevice([attributesOf(mutated.subarray(0, mutated.length - (at % 5)))]);
+          read++;
+        } catch (error) {
+          if (!(error instanceof NetlinkFormatError)) throw error;
+          refused++;
+        }
       }
-    }
-  });
+    },
+  );
   t.is(read + refused, 20_000);
   t.true(read > 500 && refused > 500);
 });

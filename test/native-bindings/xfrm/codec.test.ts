@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { NetlinkFormatError } from "../../../native-bindings/netlink/errors.js";
 import { parseMessages } from "../../../native-bindings/netlink/message-reader.js";
 import { MessageWriter } from "../../../native-bindings/netlink/message-writer.js";
@@ -75,8 +75,8 @@ function payloadOf({ write }: XfrmOperation): Buffer {
   return Buffer.from(parseMessages(writer.bytes())[0]!.payload);
 }
 
-test("associations round-trip in both directions", (t) => {
-  forAll(t, [association], { numRuns: 300 }, (value) => {
+test("associations round-trip in both directions", async (t) => {
+  await forAll(t, [association], { numRuns: 300 }, (value) => {
     const bytes = payloadOf(addAssociation(value));
     const { usage, ...parsed } = parseAssociation(bytes);
     t.deepEqual(parsed, value);
@@ -85,8 +85,8 @@ test("associations round-trip in both directions", (t) => {
   });
 });
 
-test("policies round-trip in both directions", (t) => {
-  forAll(t, [policy], { numRuns: 300 }, (value) => {
+test("policies round-trip in both directions", async (t) => {
+  await forAll(t, [policy], { numRuns: 300 }, (value) => {
     const bytes = payloadOf(addPolicy(value));
     const parsed = parsePolicy(bytes);
     t.deepEqual(parsed, value);
@@ -96,14 +96,16 @@ test("policies round-trip in both directions", (t) => {
 
 const isExpected = (error: unknown) => error instanceof NetlinkFormatError;
 
-test("mutated associations are read or refused as malformed, nothing else", (t) => {
-  const samples = fc.sample(association, { numRuns: 50, seed: 3 }).map((value) => payloadOf(addAssociation(value)));
+test("mutated associations are read or refused as malformed, nothing else", async (t) => {
+  const samples = (await fc.sample(association, { numRuns: 50, seed: 3 })).map((value) =>
+    payloadOf(addAssociation(value)),
+  );
   const { parsed, refused } = parseMutants({ samples, parse: parseAssociation, isExpected });
   t.true(parsed > 1000 && refused > 1000, `${parsed} parsed, ${refused} refused`);
 });
 
-test("mutated policies are read or refused as malformed, nothing else", (t) => {
-  const samples = fc.sample(policy, { numRuns: 50, seed: 3 }).map((value) => payloadOf(addPolicy(value)));
+test("mutated policies are read or refused as malformed, nothing else", async (t) => {
+  const samples = (await fc.sample(policy, { numRuns: 50, seed: 3 })).map((value) => payloadOf(addPolicy(value)));
   const { parsed, refused } = parseMutants({ samples, parse: parsePolicy, isExpected });
   t.true(parsed > 1000 && refused > 1000, `${parsed} parsed, ${refused} refused`);
 });

@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   type AddressPrefix,
   containsPrefix,
@@ -45,17 +45,22 @@ test("IPv6 prefixes are cut, printed and split in the same way", (t) => {
   for (const text of ["10.0.0.1", "::1/129", "fe80::1%eth0"]) t.is(parsePrefix(text, "ip6"), undefined, text);
 });
 
-test("a prefix without another holds exactly the rest of its addresses", (t) => {
-  forAll(t, [anyPrefix, anyPrefix, anyAddress, fc.boolean()], { numRuns: 20_000 }, (whole, part, random, near) => {
-    const address = near ? (whole.address.readUInt32BE(0) | (random & ~prefixMask(whole.length))) >>> 0 : random;
-    const rest = prefixesWithout(whole, part);
-    const wanted = holds(whole, address) && !holds(part, address);
-    return rest.length <= 32 && rest.filter((prefix) => holds(prefix, address)).length === (wanted ? 1 : 0);
-  });
+test("a prefix without another holds exactly the rest of its addresses", async (t) => {
+  await forAll(
+    t,
+    [anyPrefix, anyPrefix, anyAddress, fc.boolean()],
+    { numRuns: 20_000 },
+    (whole, part, random, near) => {
+      const address = near ? (whole.address.readUInt32BE(0) | (random & ~prefixMask(whole.length))) >>> 0 : random;
+      const rest = prefixesWithout(whole, part);
+      const wanted = holds(whole, address) && !holds(part, address);
+      return rest.length <= 32 && rest.filter((prefix) => holds(prefix, address)).length === (wanted ? 1 : 0);
+    },
+  );
 });
 
-test("containsPrefix agrees with a check of the individual addresses", (t) => {
-  forAll(t, [anyPrefix, anyPrefix], { numRuns: 5000 }, (outer, inner) => {
+test("containsPrefix agrees with a check of the individual addresses", async (t) => {
+  await forAll(t, [anyPrefix, anyPrefix], { numRuns: 5000 }, (outer, inner) => {
     const first = inner.address.readUInt32BE(0);
     const last = (first | ~prefixMask(inner.length)) >>> 0;
     return containsPrefix(outer, inner) === (holds(outer, first) && holds(outer, last));

@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   builtInChain,
   compileIptables,
@@ -97,8 +97,8 @@ for (const [rule, lines] of CASES) {
   });
 }
 
-test("chunks of ports hold every port once, and never more than multiport takes", (t) => {
-  forAll(t, [fc.array(fc.nat({ max: 300 }), { minLength: 1, maxLength: 200 })], { numRuns: 2000 }, (ports) => {
+test("chunks of ports hold every port once, and never more than multiport takes", async (t) => {
+  await forAll(t, [fc.array(fc.nat({ max: 300 }), { minLength: 1, maxLength: 200 })], { numRuns: 2000 }, (ports) => {
     const chunks = multiportChunks(ports).map((chunk) => chunk.split(","));
     const places = chunks.map((items) => items.reduce((sum, item) => sum + (item.includes(":") ? 2 : 1), 0));
     const held = chunks.flat().flatMap((item) => {

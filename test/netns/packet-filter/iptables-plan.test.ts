@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { compileIptables } from "../../../netns/packet-filter/iptables-compile.js";
 import { compareIptables, restoreInput } from "../../../netns/packet-filter/iptables-plan.js";
 import { parseIptablesSave, splitWords } from "../../../netns/packet-filter/iptables-save.js";
@@ -147,8 +147,8 @@ test("a line that this version prints otherwise counts as it is printed", (t) =>
   t.true(compareIptables(known).every(({ state: drift }) => drift === "present"));
 });
 
-test("words read back as they were quoted; any text parses", (t) => {
-  forAll(
+test("words read back as they were quoted; any text parses", async (t) => {
+  await forAll(
     t,
     [fc.array(fc.string({ minLength: 1 }).filter((word) => !/[\n\r]/.test(word)))],
     { numRuns: 1000 },
@@ -158,5 +158,5 @@ test("words read back as they were quoted; any text parses", (t) => {
     },
   );
   const part = fc.constantFrom("*nat", ":X - [0:0]", "-A X -j Y", "COMMIT", "\n", "-A", ":", "*", '"', " ", "#");
-  forAll(t, [fc.array(part)], { numRuns: 2000 }, (parts) => parseIptablesSave(parts.join("")) instanceof Map);
+  await forAll(t, [fc.array(part)], { numRuns: 2000 }, (parts) => parseIptablesSave(parts.join("")) instanceof Map);
 });

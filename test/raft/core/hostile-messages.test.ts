@@ -1,6 +1,6 @@
 /** Tests that no message from a peer makes a member throw, lose committed entries or vote twice. */
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type Entry, EntryType, type Message, MessageType } from "../../../src/api/generated/raftpb/raft.js";
 import { draft } from "../../../src/raft/core/outgoing.js";
 import { forAll } from "../../for-all.js";
@@ -88,26 +88,31 @@ const STARTS = {
 } as const;
 
 for (const [name, start] of Object.entries(STARTS)) {
-  test(`${name} bears any messages`, (t) => {
-    forAll(t, [fc.array(anyMessage, { maxLength: 30 }), fc.array(fc.nat(29))], { numRuns: 300 }, (messages, pauses) => {
-      const one = start();
-      let { commit, term } = one.core;
-      let votes = one.core.status().hardState;
-      const chosen = new Map<number, number>();
-      for (const [at, message] of messages.entries()) {
-        one.core.step(message);
-        if (pauses.includes(at)) for (const { Index, Term } of settle(one).applied) chosen.set(Index, Term);
-        if (one.core.commit < commit || one.core.term < term || one.core.commit > one.core.lastIndex) return false;
-        ({ commit, term } = one.core);
-        const { hardState } = one.core.status();
-        if (hardState.term === votes.term && votes.vote !== "0" && hardState.vote !== votes.vote) return false;
-        votes = hardState;
-        for (let tick = 0; tick < 3; tick++) one.core.tick();
-      }
-      settle(one);
-      // What was applied is in the log as it was, or is covered by a snapshot.
-      return one.log.entries.every(({ Index, Term }) => Index > one.applied || (chosen.get(Index) ?? Term) === Term);
-    });
+  test(`${name} bears any messages`, async (t) => {
+    await forAll(
+      t,
+      [fc.array(anyMessage, { maxLength: 30 }), fc.array(fc.nat(29))],
+      { numRuns: 300 },
+      (messages, pauses) => {
+        const one = start();
+        let { commit, term } = one.core;
+        let votes = one.core.status().hardState;
+        const chosen = new Map<number, number>();
+        for (const [at, message] of messages.entries()) {
+          one.core.step(message);
+          if (pauses.includes(at)) for (const { Index, Term } of settle(one).applied) chosen.set(Index, Term);
+          if (one.core.commit < commit || one.core.term < term || one.core.commit > one.core.lastIndex) return false;
+          ({ commit, term } = one.core);
+          const { hardState } = one.core.status();
+          if (hardState.term === votes.term && votes.vote !== "0" && hardState.vote !== votes.vote) return false;
+          votes = hardState;
+          for (let tick = 0; tick < 3; tick++) one.core.tick();
+        }
+        settle(one);
+        // What was applied is in the log as it was, or is covered by a snapshot.
+        return one.log.entries.every(({ Index, Term }) => Index > one.applied || (chosen.get(Index) ?? Term) === Term);
+      },
+    );
   });
 }
 

@@ -1,6 +1,6 @@
 /** Compares the window of in-flight appends with a plain list. */
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Inflights } from "../../../src/raft/core/inflights.js";
 import { forAll } from "../../for-all.js";
 
@@ -13,8 +13,8 @@ const steps = fc.array(
   { maxLength: 200 },
 );
 
-test("the growing ring buffer behaves like a FIFO list", (t) => {
-  forAll(
+test("the growing ring buffer behaves like a FIFO list", async (t) => {
+  await forAll(
     t,
     [fc.integer({ min: 1, max: 9 }), fc.integer({ min: 1, max: 80 }), steps],
     { numRuns: 500 },

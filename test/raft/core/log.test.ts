@@ -1,6 +1,6 @@
 /** Compares the Raft log with a model list that tracks which entries are durable. */
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Entry, SnapshotMetadata } from "../../../src/api/generated/raftpb/raft.js";
 import { entryBytes, RaftLog, totalBytes } from "../../../src/raft/core/log.js";
 import { forAll } from "../../for-all.js";
@@ -38,8 +38,8 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 6, arbitrary: fc.constantFrom<Step>({ kind: "take" }, { kind: "persist" }) },
 );
 
-test("cursors, terms and bytes follow from what was appended, dropped, written and made durable", (t) => {
-  forAll(t, [fc.array(step, { maxLength: 120 })], { numRuns: 1500 }, (steps) => {
+test("cursors, terms and bytes follow from what was appended, dropped, written and made durable", async (t) => {
+  await forAll(t, [fc.array(step, { maxLength: 120 })], { numRuns: 1500 }, (steps) => {
     const log = new RaftLog(snapshotAt(0, 0), [], 0, 0);
     let first = 1;
     let model: { readonly entry: Entry; readonly id: number }[] = [];

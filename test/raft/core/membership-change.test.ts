@@ -1,6 +1,6 @@
 /** Tests membership changes with tables, and checks that random ones give the same result as simple and as joint changes. */
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type ConfChangeSingle, ConfChangeTransition, ConfChangeType } from "../../../src/api/generated/raftpb/raft.js";
 import {
   confStateOf,
@@ -184,8 +184,8 @@ function attempt(make: () => Membership): Membership | undefined {
   }
 }
 
-test("a joint change has the result of applying its parts in order", (t) => {
-  forAll(t, [anyMembership, anyChanges], { numRuns: 2000 }, (from, changes) => {
+test("a joint change has the result of applying its parts in order", async (t) => {
+  await forAll(t, [anyMembership, anyChanges], { numRuns: 2000 }, (from, changes) => {
     const roles = new Map<string, "voter" | "learner">();
     for (const id of from.voters) roles.set(id, "voter");
     for (const id of from.learners) roles.set(id, "learner");
@@ -213,15 +213,15 @@ test("a joint change has the result of applying its parts in order", (t) => {
   });
 });
 
-test("where a simple change is allowed, the joint one comes to the same", (t) => {
-  forAll(t, [anyMembership, anyChanges], { numRuns: 2000 }, (from, changes) => {
+test("where a simple change is allowed, the joint one comes to the same", async (t) => {
+  await forAll(t, [anyMembership, anyChanges], { numRuns: 2000 }, (from, changes) => {
     const simple = attempt(() => applySimpleChange(from, changes));
     return simple === undefined || brief(simple) === brief(leaveJoint(enterJoint(from, false, changes)));
   });
 });
 
-test("every membership round-trips through a snapshot's ConfState", (t) => {
-  forAll(t, [anyMembership, anyChanges, fc.boolean()], { numRuns: 1000 }, (from, changes, autoLeave) => {
+test("every membership round-trips through a snapshot's ConfState", async (t) => {
+  await forAll(t, [anyMembership, anyChanges, fc.boolean()], { numRuns: 1000 }, (from, changes, autoLeave) => {
     const joint = attempt(() => enterJoint(from, autoLeave, changes)) ?? from;
     return [from, joint].every((one) => brief(restoreMembership(confStateOf(one))) === brief(one));
   });

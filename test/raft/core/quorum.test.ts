@@ -1,6 +1,6 @@
 /** Compares the quorum functions with their definition: a majority of each set of voters. */
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { compareMembers, type MemberId } from "../../../src/raft/core/member-id.js";
 import { jointVote, majorityReached, majorityVote, type VoteResult } from "../../../src/raft/core/quorum.js";
 import { forAll } from "../../for-all.js";
@@ -24,8 +24,8 @@ function outcomes(ids: readonly MemberId[], given: ReadonlyMap<MemberId, boolean
 const resultOf = (seen: ReadonlySet<boolean>): VoteResult =>
   seen.size === 2 ? "pending" : seen.has(true) ? "won" : "lost";
 
-test("an election is decided when no vote that is still to come can change it", (t) => {
-  forAll(
+test("an election is decided when no vote that is still to come can change it", async (t) => {
+  await forAll(
     t,
     [voters, votes],
     { numRuns: 1000 },
@@ -33,16 +33,16 @@ test("an election is decided when no vote that is still to come can change it", 
   );
 });
 
-test("a joint election needs both, and is lost when one is", (t) => {
-  forAll(t, [voters, voters, votes], { numRuns: 1000 }, (one, other, given) => {
+test("a joint election needs both, and is lost when one is", async (t) => {
+  await forAll(t, [voters, voters, votes], { numRuns: 1000 }, (one, other, given) => {
     const halves = [majorityVote(one, given), majorityVote(other, given)];
     const expected = halves.includes("lost") ? "lost" : halves.includes("pending") ? "pending" : "won";
     return jointVote(one, other, given) === expected;
   });
 });
 
-test("what a majority has reached is the greatest value that more than half have", (t) => {
-  forAll(t, [fc.array(fc.nat(20), { minLength: 1, maxLength: 9 })], { numRuns: 1000 }, (values) => {
+test("what a majority has reached is the greatest value that more than half have", async (t) => {
+  await forAll(t, [fc.array(fc.nat(20), { minLength: 1, maxLength: 9 })], { numRuns: 1000 }, (values) => {
     const naive = [...Array(21).keys()]
       .filter((value) => 2 * values.filter((one) => one >= value).length > values.length)
       .at(-1)!;
@@ -51,8 +51,8 @@ test("what a majority has reached is the greatest value that more than half have
   t.is(majorityReached([]), Number.POSITIVE_INFINITY);
 });
 
-test("ids are ordered as the numbers that they are", (t) => {
-  forAll(
+test("ids are ordered as the numbers that they are", async (t) => {
+  await forAll(
     t,
     [fc.bigInt({ min: 1n, max: (1n << 63n) - 1n }), fc.bigInt({ min: 1n, max: (1n << 63n) - 1n })],
     (one, other) => {

@@ -104,7 +104,7 @@ export class MemoryFile {
 function sectorsOf(change: Change): Change[] {
   if (change.kind === "truncate") return [change];
   const parts: Change[] = [];
-  for (let at = 0; at < change.bytes.length; ) {
+  for (let at = 0; at < change.bytes.length;) {
     const end = Math.min(change.bytes.length, at + SECTOR_BYTES - ((change.offset + at) % SECTOR_BYTES));
     parts.push({ kind: "write", offset: change.offset + at, bytes: change.bytes.subarray(at, end) });
     at = end;

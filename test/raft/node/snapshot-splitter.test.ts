@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type ClusterSnapshot, Snapshot, StoreSnapshot } from "../../../src/api/generated/docker/swarmkit/v1/raft.js";
 import { SnapshotFormatError, type SnapshotPiece, SnapshotSplitter } from "../../../src/raft/node/snapshot-splitter.js";
 import { forAll } from "../../for-all.js";
@@ -57,9 +57,9 @@ function merged(pieces: readonly SnapshotPiece[]): { store: StoreSnapshot; membe
   };
 }
 
-test("any snapshot, cut anywhere, into pieces of any size, gives the same objects and members", (t) => {
+test("any snapshot, cut anywhere, into pieces of any size, gives the same objects and members", async (t) => {
   const lengths = fc.array(fc.integer({ min: 1, max: 300 }), { minLength: 1, maxLength: 10 });
-  forAll(
+  await forAll(
     t,
     [fc.array(snapshots, { maxLength: 4 }), lengths, fc.integer({ min: 1, max: 500 })],
     { numRuns: 300 },
@@ -138,12 +138,17 @@ for (const [what, hex] of BROKEN) {
   });
 }
 
-test("garbage never gives anything else than a named error", (t) => {
-  forAll(t, [fc.uint8Array({ maxLength: 200 }), fc.integer({ min: 1, max: 50 })], { numRuns: 500 }, (bytes, length) => {
-    try {
-      split(cut(bytes, [length]));
-    } catch (error) {
-      t.true(error instanceof SnapshotFormatError, String(error));
-    }
-  });
+test("garbage never gives anything else than a named error", async (t) => {
+  await forAll(
+    t,
+    [fc.uint8Array({ maxLength: 200 }), fc.integer({ min: 1, max: 50 })],
+    { numRuns: 500 },
+    (bytes, length) => {
+      try {
+        split(cut(bytes, [length]));
+      } catch (error) {
+        t.true(error instanceof SnapshotFormatError, String(error));
+      }
+    },
+  );
 });

@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { FRAME_BYTES, FRAME_HEADER_BYTES, MAX_CHUNK_BYTES } from "../../../src/raft/snapshot/snapshot-format.js";
 import { SnapshotReader } from "../../../src/raft/snapshot/snapshot-reader.js";
 import { SnapshotWriter } from "../../../src/raft/snapshot/snapshot-writer.js";
@@ -33,7 +33,7 @@ async function read(disk: MemoryDisk): Promise<Buffer[]> {
 function framesOf(file: MemoryFile): { readonly offset: number; readonly length: number }[] {
   const frames = [];
   const header = file.read(12, 4).readUInt32LE(0);
-  for (let offset = 48 + header + 4; offset < file.size; ) {
+  for (let offset = 48 + header + 4; offset < file.size;) {
     const length = FRAME_HEADER_BYTES + (file.read(offset, 4).readUInt32LE(0) & 0x7fff_ffff);
     frames.push({ offset, length });
     offset += length;
@@ -48,7 +48,7 @@ test("chunks come back as they were written, whatever their sizes", async (t) =>
     fc.integer({ min: FRAME_BYTES - 5, max: FRAME_BYTES + 5 }),
   );
   await fc.assert(
-    fc.asyncProperty(fc.array(length, { maxLength: 6 }), async (lengths) => {
+    fc.property(fc.array(length, { maxLength: 6 }), async (lengths) => {
       const chunks = lengths.map((bytes, at) => Buffer.alloc(bytes, at + 1));
       const found = await read(await written(chunks));
       t.is(found.length, chunks.length);

@@ -1,6 +1,6 @@
 import { BinaryWriter } from "@bufbuild/protobuf/wire";
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Message } from "../../../src/api/generated/raftpb/raft.js";
 import { RaftBatch } from "../../../src/api/generated/tswarm/v1/raft.js";
 import { readBatch } from "../../../src/raft/transport/batch-reader.js";
@@ -12,19 +12,23 @@ const address = fc.constantFrom("", "10.0.0.1:4242", "[fe80::1]:2377");
 const write = (from: string, at: string, messages: readonly Message[], instance = "") =>
   writeBatch(batchHead(from, at, instance), messages, messages.map(messageBytes));
 
-test("a batch has the bytes that the generated code gives it", (t) => {
-  forAll(t, [memberId.filter((id) => id !== "0"), address, fc.array(anyMessage, { maxLength: 5 })], (from, at, all) => {
-    const expected = Buffer.from(RaftBatch.encode({ from, address: at, messages: all, instance: "" }).finish());
-    t.deepEqual(write(from, at, all), expected);
-    t.deepEqual(
-      all.map(messageBytes),
-      all.map((one) => Message.encode(one).finish().length),
-    );
-  });
+test("a batch has the bytes that the generated code gives it", async (t) => {
+  await forAll(
+    t,
+    [memberId.filter((id) => id !== "0"), address, fc.array(anyMessage, { maxLength: 5 })],
+    (from, at, all) => {
+      const expected = Buffer.from(RaftBatch.encode({ from, address: at, messages: all, instance: "" }).finish());
+      t.deepEqual(write(from, at, all), expected);
+      t.deepEqual(
+        all.map(messageBytes),
+        all.map((one) => Message.encode(one).finish().length),
+      );
+    },
+  );
 });
 
-test("a batch that was written is read again", (t) => {
-  forAll(
+test("a batch that was written is read again", async (t) => {
+  await forAll(
     t,
     [
       memberId.filter((id) => id !== "0"),
@@ -60,9 +64,9 @@ test("fields of later versions are skipped, at every level", (t) => {
   t.deepEqual(messages[0]?.entries, [{ Term: 3, Index: 0, Type: 0, Data: Buffer.alloc(0) }]);
 });
 
-test("bytes that are no batch are refused with a RangeError or an Error, or read; nothing else happens", (t) => {
+test("bytes that are no batch are refused with a RangeError or an Error, or read; nothing else happens", async (t) => {
   const mutation = fc.record({ at: fc.nat(), byte: fc.nat(255), cut: fc.nat(20) });
-  forAll(
+  await forAll(
     t,
     [fc.array(anyMessage, { minLength: 1, maxLength: 3 }), fc.array(mutation, { minLength: 1 })],
     (all, mutations) => {

@@ -1,5 +1,5 @@
 /** Builders and random generators for Raft messages. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type Entry, type Message, MessageType } from "../../../src/api/generated/raftpb/raft.js";
 
 export function message(fields: Partial<Message>): Message {

@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Entry } from "../../../src/api/generated/raftpb/raft.js";
 import { ByteReader, entryBytes, readEntry, writeEntry } from "../../../src/raft/wal/entry-codec.js";
 import { forAll } from "../../for-all.js";
@@ -14,8 +14,8 @@ const anyEntry = fc
   })
   .map((entry) => ({ ...entry, Data: Buffer.from(entry.Data) }));
 
-test("the bytes are those of the generated code, and so are the entries that are read", (t) => {
-  forAll(t, [anyEntry, fc.nat(20)], (entry, offset) => {
+test("the bytes are those of the generated code, and so are the entries that are read", async (t) => {
+  await forAll(t, [anyEntry, fc.nat(20)], (entry, offset) => {
     const expected = Entry.encode(entry).finish();
     t.is(entryBytes(entry), expected.length);
     const target = Buffer.alloc(offset + expected.length);
@@ -25,8 +25,8 @@ test("the bytes are those of the generated code, and so are the entries that are
   });
 });
 
-test("bytes that are no entry are refused, never read past their end", (t) => {
-  forAll(t, [anyEntry, fc.nat(), fc.integer({ min: 0, max: 255 })], (entry, at, byte) => {
+test("bytes that are no entry are refused, never read past their end", async (t) => {
+  await forAll(t, [anyEntry, fc.nat(), fc.integer({ min: 0, max: 255 })], (entry, at, byte) => {
     const bytes = Buffer.from(Entry.encode(entry).finish());
     if (bytes.length === 0) return;
     bytes[at % bytes.length] = byte;

@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   decodeContent,
   encodeContent,
@@ -23,8 +23,8 @@ const content: fc.Arbitrary<RecordContent> = fc.record({
   mark: optional(fc.constantFrom("continued" as const, "closed" as const)),
 });
 
-test("record content round-trips", (t) => {
-  forAll(t, [content], (some) => {
+test("record content round-trips", async (t) => {
+  await forAll(t, [content], (some) => {
     const found = decodeContent(encodeContent(some));
     t.deepEqual({ ...found }, Object.fromEntries(Object.entries(some).filter(([, value]) => value !== undefined)));
   });

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   formatUnlockKey,
   KEK_BYTES,
@@ -45,8 +45,8 @@ test("a key with a typing error is refused, and its text is not cited", (t) => {
   }
 });
 
-test("what is formatted is parsed again", (t) => {
-  forAll(t, [fc.uint8Array({ maxLength: 70 })], (bytes) => {
+test("what is formatted is parsed again", async (t) => {
+  await forAll(t, [fc.uint8Array({ maxLength: 70 })], (bytes) => {
     t.deepEqual(parseUnlockKey(formatUnlockKey(bytes)), Buffer.from(bytes));
   });
   t.is(makeKek().length, KEK_BYTES);

@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { nextRenewal, retryDelay } from "../../../src/security/node-certificate/renewal-times.js";
 import { forAll } from "../../for-all.js";
 
@@ -31,21 +31,21 @@ for (const [name, notBefore, notAfter, now, chance, delay] of TABLE) {
   });
 }
 
-test("always within 50 to 80 % of the lifetime, or at once", (t) => {
-  forAll(t, [time, time, time, random], (notBeforeMs, lifetimeMs, nowMs, chance) => {
+test("always within 50 to 80 % of the lifetime, or at once", async (t) => {
+  await forAll(t, [time, time, time, random], (notBeforeMs, lifetimeMs, nowMs, chance) => {
     const atMs = nowMs + nextRenewal({ notBeforeMs, notAfterMs: notBeforeMs + lifetimeMs, nowMs, random: chance });
     t.true(atMs >= notBeforeMs + lifetimeMs * 0.5 - 1);
     t.true(atMs === nowMs || atMs <= notBeforeMs + lifetimeMs * 0.8 + 1);
   });
 });
 
-test("retries: half to whole of 5 s, doubled each time, an hour at most", (t) => {
+test("retries: half to whole of 5 s, doubled each time, an hour at most", async (t) => {
   t.deepEqual(
     [1, 2, 3, 4, 10, 11, 12, 2000].map((failures) => retryDelay(failures, 1)),
     [5_000, 10_000, 20_000, 40_000, 2_560_000, 3_600_000, 3_600_000, 3_600_000],
   );
   t.is(retryDelay(1, 0), 2_500);
-  forAll(t, [fc.integer({ min: 1, max: 5000 }), random], (failures, chance) => {
+  await forAll(t, [fc.integer({ min: 1, max: 5000 }), random], (failures, chance) => {
     const delayMs = retryDelay(failures, chance);
     t.true(delayMs >= 2_500 && delayMs <= 3_600_000);
     t.true(delayMs >= retryDelay(failures, 0) && delayMs <= retryDelay(failures, 1));

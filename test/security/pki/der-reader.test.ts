@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { CertificateError } from "../../../src/security/pki/certificate-error.js";
 import { CsrError, makeCsr, readCsr } from "../../../src/security/pki/csr.js";
 import {
@@ -21,8 +21,8 @@ import { decodePem, encodePem } from "../../../src/security/pki/pem.js";
 import { makeRootCa } from "../../../src/security/pki/root-ca.js";
 import { forAll } from "../../for-all.js";
 
-test("what is written is read as the same value", (t) => {
-  forAll(
+test("what is written is read as the same value", async (t) => {
+  await forAll(
     t,
     [
       fc.uint8Array({ minLength: 1, maxLength: 200 }),
@@ -105,7 +105,7 @@ test("depth and size have their limits", (t) => {
   let nested = integer(Buffer.from([1]));
   for (let level = 0; level < 100; level++) nested = sequence(nested);
   const descend = () => {
-    for (let reader = new DerReader(nested); ; ) reader = reader.enter(TAG.sequence);
+    for (let reader = new DerReader(nested); ;) reader = reader.enter(TAG.sequence);
   };
   t.throws(descend, { instanceOf: DerError, message: /levels/ });
   t.throws(() => new DerReader(Buffer.alloc(MAX_DER_BYTES + 1)), { instanceOf: DerError });
@@ -129,8 +129,8 @@ function damaged(der: Buffer, changes: readonly { at: number; octet: number; kin
   return Buffer.from(octets);
 }
 
-test("arbitrary bytes parse as a certificate or fail with a typed error", (t) => {
-  forAll(
+test("arbitrary bytes parse as a certificate or fail with a typed error", async (t) => {
+  await forAll(
     t,
     [
       fc.oneof(
@@ -149,8 +149,8 @@ test("arbitrary bytes parse as a certificate or fail with a typed error", (t) =>
   );
 });
 
-test("random or modified bytes are rejected as a certificate request", (t) => {
-  forAll(
+test("random or modified bytes are rejected as a certificate request", async (t) => {
+  await forAll(
     t,
     [
       fc.oneof(

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   JoinTokenError,
   joinToken,
@@ -62,8 +62,8 @@ test("a token's digest matches the reference test vector", (t) => {
   t.is(joinToken(hello, { random, fips: true }), cases[1]!.expected.token);
 });
 
-test("tokens round-trip for any root and random bytes", (t) => {
-  forAll(t, [fc.string(), fc.uint8Array({ minLength: 16, maxLength: 16 }), fc.boolean()], (root, bytes, fips) => {
+test("tokens round-trip for any root and random bytes", async (t) => {
+  await forAll(t, [fc.string(), fc.uint8Array({ minLength: 16, maxLength: 16 }), fc.boolean()], (root, bytes, fips) => {
     const token = joinToken(root, { fips, random: () => bytes });
     const read = parseJoinToken(token);
     t.is(read.digest, rootDigest(root));
@@ -81,8 +81,8 @@ test("two tokens of one root differ in their random part alone", (t) => {
   t.is(one.slice(0, -25), other.slice(0, -25));
 });
 
-test("any text is parsed or rejected, and the error never quotes it", (t) => {
-  forAll(
+test("any text is parsed or rejected, and the error never quotes it", async (t) => {
+  await forAll(
     t,
     [
       fc.oneof(

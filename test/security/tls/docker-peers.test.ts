@@ -1,7 +1,7 @@
 /** Tests TLS with peers that behave as dockerd does: they negotiate no protocol, and present a root that Go has cross-signed. */
 import { createPrivateKey } from "node:crypto";
 import { once } from "node:events";
-import { connect as connectHttp2, createServer as createHttp2Server } from "node:http2";
+import { connect as connectHttp2, createServer as createHttp2Server, type ServerHttp2Stream } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { connect, createServer } from "node:tls";
 import test, { type ExecutionContext } from "ava";
@@ -25,7 +25,7 @@ const { path } = CAService.getRootCaCertificate;
 
 /** Answers every call with an empty message, over TLS without ALPN. @returns the port */
 async function serveWithoutAlpn(t: ExecutionContext, { certificatePem, keyPem }: NodeCertificate): Promise<number> {
-  const http2 = createHttp2Server().on("stream", (stream) => {
+  const http2 = createHttp2Server().on("stream", (stream: ServerHttp2Stream) => {
     stream.on("error", () => undefined).resume();
     stream.respond({ ":status": 200, "content-type": "application/grpc" }, { waitForTrailers: true });
     stream.once("wantTrailers", () => stream.sendTrailers({ "grpc-status": "0" })).end(EMPTY);

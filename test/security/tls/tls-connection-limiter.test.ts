@@ -1,5 +1,5 @@
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   type AdmittedConnection,
   type ConnectionLimits,
@@ -48,7 +48,7 @@ test("handshakes of all together are limited", (t) => {
   t.is(gate.open("1.1.1.9"), "handshakes");
 });
 
-test("whatever comes and goes, no limit is passed, and an empty port has no counts left", (t) => {
+test("whatever comes and goes, no limit is passed, and an empty port has no counts left", async (t) => {
   const address = fc.constantFrom("1.1.1.1", "2.2.2.2", "3.3.3.3");
   const node = fc.constantFrom(undefined, "a", "b");
   const step = fc.oneof(
@@ -56,7 +56,7 @@ test("whatever comes and goes, no limit is passed, and an empty port has no coun
     fc.record({ do: fc.constant("verify" as const), at: fc.nat(), node }),
     fc.record({ do: fc.constant("close" as const), at: fc.nat() }),
   );
-  forAll(t, [fc.array(step, { maxLength: 200 })], (steps) => {
+  await forAll(t, [fc.array(step, { maxLength: 200 })], (steps) => {
     const gate = new TlsConnectionLimiter(LIMITS);
     const inside: AdmittedConnection[] = [];
     for (const one of steps) {

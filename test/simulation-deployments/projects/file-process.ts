@@ -45,7 +45,7 @@ function spawn(): EventEmitter {
 const AT_ONCE = {
   lstat: async (path: string, options?: fs.StatOptions) => fs.lstatSync(path, options),
   stat: async (path: string, options?: fs.StatOptions) => fs.statSync(path, options),
-  readFile: async (path: string, encoding?: BufferEncoding) => fs.readFileSync(path, encoding),
+  readFile: async (path: string, encoding?: BufferEncoding) => fs.readFileSync(path, { encoding }),
   realpath: async (path: string) => fs.realpathSync.native(path),
   opendir: async (path: string) => fs.readdirSync(path, { withFileTypes: true }),
   rm: async (path: string, options?: fs.RmOptions) => fs.rmSync(path, options),

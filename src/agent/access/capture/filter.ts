@@ -4,7 +4,6 @@
  */
 import { bpf, ETHER_TYPE, type Program } from "../../../../native-bindings/classic-bpf.js";
 import { ETH_P_IP, ETH_P_IPV6 } from "../../../../native-bindings/packet-socket.js";
-import { groupBy } from "../../../async/get-or-add.js";
 
 /** TCP, UDP and SCTP, whose headers begin with the two ports. */
 const PROTOCOLS_WITH_PORTS = [6, 17, 132];
@@ -97,7 +96,7 @@ export function captureFilter(ports: readonly number[], peers: readonly Buffer[]
 function requirePeer({ addressBytes, sourceAt }: Family, peers: readonly Buffer[]): Program {
   const last = addressBytes - 4;
   const own = peers.filter(({ length }) => length === addressBytes);
-  const groups = [...groupBy(own, (peer) => peer.toString("hex", 0, last))];
+  const groups = [...Map.groupBy(own, (peer) => peer.toString("hex", 0, last))];
   const tests = [sourceAt, sourceAt + addressBytes].flatMap((at) =>
     groups.flatMap(([prefix, group]): Program => {
       const [found, next] = [`${prefix} at ${at}`, `no ${prefix} at ${at}`];

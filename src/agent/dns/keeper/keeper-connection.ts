@@ -75,7 +75,7 @@ export class KeeperConnection {
 /** @returns whether the keeper has sent all of its sockets in time @throws SystemCallError */
 async function receiveKept(fd: number, onKept: (inode: number, sockets: ResolverSockets) => void): Promise<boolean> {
   // The polls are counted, because time in which this thread was busy is not the keeper's fault.
-  for (let polls = 0; polls < ANSWER_LIMIT_MS; ) {
+  for (let polls = 0; polls < ANSWER_LIMIT_MS;) {
     try {
       const message = receive(fd);
       if (!message || message.inode === DONE) return message !== undefined;

@@ -17,7 +17,7 @@ export function expandLzw(input: Uint8Array, maxBytes: number): Uint8Array {
   let width = FIRST_WIDTH;
   /** The highest code that is defined. */
   let highest = END;
-  for (let bit = 0; bit + width <= 8 * input.length; ) {
+  for (let bit = 0; bit + width <= 8 * input.length;) {
     const at = bit >> 3;
     const window = input[at]! | ((input[at + 1] ?? 0) << 8) | ((input[at + 2] ?? 0) << 16);
     const code = (window >> (bit & 7)) & ((1 << width) - 1);

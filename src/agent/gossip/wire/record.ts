@@ -28,9 +28,9 @@ export function encodeRecord(fields: Readonly<Record<string, unknown>>): Uint8Ar
 /** Decodes the value at the start of `bytes`. @returns it and the number of bytes that it takes */
 function firstValue(bytes: Uint8Array): [value: unknown, size: number] {
   try {
-    const [value] = decoder.decodeMulti(bytes);
-    // The package has no public way to tell where a value ends.
-    return [value, Reflect.get(decoder, "pos") as number];
+    // The package has no public way to tell where a value ends, and resets its position when the loop is left.
+    for (const value of decoder.decodeMulti(bytes)) return [value, Reflect.get(decoder, "pos") as number];
+    return [undefined, 0];
   } catch (error) {
     throw new WireError(`invalid MessagePack: ${(error as Error).message}`);
   }

@@ -124,7 +124,7 @@ async function startOf(
   const tooOld = since ? new Date(timestampMs(since) - MAX_OUT_OF_ORDER_MS).toISOString() : "";
   let left = tail ?? Number.POSITIVE_INFINITY;
   for (const file of tail === undefined && !since ? [] : files.toReversed()) {
-    for (let end = file.size; end > 0 && !signal.aborted; ) {
+    for (let end = file.size; end > 0 && !signal.aborted;) {
       const start = Math.max(0, end - CHUNK_BYTES);
       const chunk = await read(file, start, end - start);
       let lineEnd = chunk.lastIndexOf(LINE_BREAK);

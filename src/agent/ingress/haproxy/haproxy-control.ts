@@ -235,7 +235,7 @@ export class HaproxyControl {
   /** Another round follows a reload, a certificate that HAProxy has refused, and a step that failed because what was known was outdated. */
   async #converge(wanted: ProxyWanted): Promise<Layout> {
     await this.#passwords.serve(wanted.passwordFiles);
-    for (let reloads = 0; reloads < 2; ) {
+    for (let reloads = 0; reloads < 2;) {
       const known = this.#known;
       const checked = this.#checked;
       try {

@@ -2,7 +2,6 @@
  * Says how closely path-rules.ts has to look at the paths of each route, and writes the entries of the map of routes that it needs for that. This
  * module is pure.
  */
-import { getOrAdd } from "../../../async/get-or-add.js";
 import { barePath, matchOf, routeOfRequest } from "../../../model/ingress/route-paths.js";
 import type { PlacedRoute } from "./backends.js";
 
@@ -42,7 +41,8 @@ export function pathChecks(routes: readonly PlacedRoute[]): PathChecks {
       for (const key of forksAbove(keyOf(route))) entries.set(key, FORK);
     }
     if (check !== "case") continue;
-    for (const [key, spellings] of groupBy(rivals, keyOf)) entries.set(key, admitted(spellings).map(prefixOf).join());
+    for (const [key, spellings] of Map.groupBy(rivals, keyOf))
+      entries.set(key, admitted(spellings).map(prefixOf).join());
   }
   return { byRoute, entries };
 }
@@ -92,7 +92,7 @@ function forksAbove(key: string): string[] {
 function groupsOfRivals(routes: readonly PlacedRoute[]): Iterable<readonly PlacedRoute[]> {
   const hosts = new Set(routes.map(({ host }) => host));
   const whole = new Set(routes.filter(({ path }) => path === "/").map(({ host }) => host));
-  return groupBy(routes, ({ host }) => {
+  return Map.groupBy(routes, ({ host }) => {
     const wildcard = host.replace(/^[^.]+/, "*");
     return whole.has(host) || !hosts.has(wildcard) ? host : wildcard;
   }).values();
@@ -111,10 +111,4 @@ function admitted(spellings: readonly PlacedRoute[]): readonly PlacedRoute[] {
 
 function keyOf(route: PlacedRoute): string {
   return `${LOWER_CASE}${route.host}${prefixOf(route).toLowerCase()}`;
-}
-
-function groupBy(routes: readonly PlacedRoute[], nameOf: (route: PlacedRoute) => string): Map<string, PlacedRoute[]> {
-  const groups = new Map<string, PlacedRoute[]>();
-  for (const route of routes) getOrAdd(groups, nameOf(route), () => []).push(route);
-  return groups;
 }

@@ -6,7 +6,7 @@ import { PROTOCOL_NUMBERS } from "../../../../ipvs/frontends.js";
 import { portRuns } from "../../../../netns/packet-filter/port-runs.js";
 import type { PacketMatch, RuleFamily, TransportProtocol } from "../../../../netns/packet-filter/rules.js";
 import { pairedIpv6 } from "../../../../overlay/paired-ipv6.js";
-import { getOrAdd, groupBy } from "../../../async/get-or-add.js";
+import { getOrAdd } from "../../../async/get-or-add.js";
 import { LastResult } from "../../../async/last-result.js";
 import { formatRange, isListed, rangeOf } from "../../../model/network/address.js";
 import { ALLOW_FROM_LABEL, hasAddress } from "../../../model/network/allow-lists.js";
@@ -66,45 +66,51 @@ function openConnectionRules(family: RuleFamily): ListRule[] {
 function publisherRules(publisher: Publisher, input: ClientRulesInput): ListRule[] {
   const { serviceId, serviceName, task, allowFrom, ports } = publisher;
   const clientsOfPort = portClients(allowFrom);
-  const byClients = groupBy(ports, ({ protocol, publishedPort: port }) => clientsOfPort({ protocol, port }));
+  const byClients = Map.groupBy(ports, ({ protocol, publishedPort: port }) => clientsOfPort({ protocol, port }));
   const target = task?.address ?? input.bridgeSubnet;
   return [...byClients].flatMap(([clients, listed]) => {
     if (!clients) return [];
     const callers = withLocalTasks(clients, input);
-    return [...groupBy(listed, ({ protocol, addresses }) => `${protocol} ${addresses}`).values()].flatMap((group) => {
-      const { protocol, addresses } = group[0]!;
-      const mapped = task ? group.filter(({ publishedPort, targetPort }) => publishedPort !== targetPort) : [];
-      return portRuns(group.map(({ publishedPort }) => publishedPort)).flatMap((run) => {
-        const owner: ListOwner = { label: ALLOW_FROM_LABEL, serviceId, serviceName, taskId: task?.id };
-        const inRun = mapped.filter(({ publishedPort }) => publishedPort >= run[0] && publishedPort <= run[1]);
-        const publishedPorts = Object.fromEntries(inRun.map((port) => [port.targetPort, port.publishedPort]));
-        const name = `from/${task?.address ?? "mesh"}/${protocol}/${run[0]}`;
-        const connection = (family: RuleFamily) => ({ ports: run, callerNotIn: setOf(callers, family) });
-        const forwarded = FAMILIES.flatMap((family) => {
-          const leadsTo = family === "ip" ? target : pairedIpv6(target);
-          const match = { protocol, connectionState: ["new"], connection: { ...connection(family), leadsTo } } as const;
-          const refuses: ListRule["refuses"] = ({ original: { source, destinationPort = 0, ...original }, reply }) =>
-            original.protocol === PROTOCOL_NUMBERS[protocol] &&
-            destinationPort >= run[0] &&
-            destinationPort <= run[1] &&
-            isListed(reply.source, [leadsTo]) &&
-            !hasAddress(callers, source);
-          const rule = { key: listKey(family, name), family, hook: "forward", match } as const;
-          const [record, reject] = refusal(rule, { ...owner, publishedPorts }, "source", "reject");
-          return [
-            record,
-            ...(protocol === "tcp" ? [refuseLocalTasks(record, input.bridge)] : []),
-            { ...reject, refuses },
-          ];
+    return [...Map.groupBy(listed, ({ protocol, addresses }) => `${protocol} ${addresses}`).values()].flatMap(
+      (group) => {
+        const { protocol, addresses } = group[0]!;
+        const mapped = task ? group.filter(({ publishedPort, targetPort }) => publishedPort !== targetPort) : [];
+        return portRuns(group.map(({ publishedPort }) => publishedPort)).flatMap((run) => {
+          const owner: ListOwner = { label: ALLOW_FROM_LABEL, serviceId, serviceName, taskId: task?.id };
+          const inRun = mapped.filter(({ publishedPort }) => publishedPort >= run[0] && publishedPort <= run[1]);
+          const publishedPorts = Object.fromEntries(inRun.map((port) => [port.targetPort, port.publishedPort]));
+          const name = `from/${task?.address ?? "mesh"}/${protocol}/${run[0]}`;
+          const connection = (family: RuleFamily) => ({ ports: run, callerNotIn: setOf(callers, family) });
+          const forwarded = FAMILIES.flatMap((family) => {
+            const leadsTo = family === "ip" ? target : pairedIpv6(target);
+            const match = {
+              protocol,
+              connectionState: ["new"],
+              connection: { ...connection(family), leadsTo },
+            } as const;
+            const refuses: ListRule["refuses"] = ({ original: { source, destinationPort = 0, ...original }, reply }) =>
+              original.protocol === PROTOCOL_NUMBERS[protocol] &&
+              destinationPort >= run[0] &&
+              destinationPort <= run[1] &&
+              isListed(reply.source, [leadsTo]) &&
+              !hasAddress(callers, source);
+            const rule = { key: listKey(family, name), family, hook: "forward", match } as const;
+            const [record, reject] = refusal(rule, { ...owner, publishedPorts }, "source", "reject");
+            return [
+              record,
+              ...(protocol === "tcp" ? [refuseLocalTasks(record, input.bridge)] : []),
+              { ...reject, refuses },
+            ];
+          });
+          const relayed = (protocol === "sctp" ? [] : relayPlaces(addresses)).flatMap((place, at) => {
+            const match = { ...place, protocol, connection: { ...connection("ip6"), isReply: false } };
+            const rule = { key: listKey("ip6", `${name}/relay/${at}`), family: "ip6", hook: "input", match } as const;
+            return refusal(rule, owner, "source", "reject");
+          });
+          return [...forwarded, ...relayed];
         });
-        const relayed = (protocol === "sctp" ? [] : relayPlaces(addresses)).flatMap((place, at) => {
-          const match = { ...place, protocol, connection: { ...connection("ip6"), isReply: false } };
-          const rule = { key: listKey("ip6", `${name}/relay/${at}`), family: "ip6", hook: "input", match } as const;
-          return refusal(rule, owner, "source", "reject");
-        });
-        return [...forwarded, ...relayed];
-      });
-    });
+      },
+    );
   });
 }
 

@@ -5,7 +5,7 @@ import { type PacketRecord, readCounts, readRecords } from "../../../../netns/pa
 import type { RuleFamily } from "../../../../netns/packet-filter/rules.js";
 import type { ListRefusal } from "../../../api/generated/tswarm/v1/link.js";
 import { attempt } from "../../../async/attempt.js";
-import { getOrAdd, groupBy } from "../../../async/get-or-add.js";
+import { getOrAdd } from "../../../async/get-or-add.js";
 import type { RecentRefusal } from "../data-plane/data-plane-protocol.js";
 import type { KernelPort, TargetNamespace } from "../kernel/kernel-port.js";
 import type { WantedState } from "../wanted/wanted-state.js";
@@ -36,7 +36,7 @@ export function countRefusals(
 
 /** Returns one count for each list. */
 export function sumRefusals(counts: readonly ListRefusal[]): ListRefusal[] {
-  return [...groupBy(counts, ({ serviceId, label }) => `${serviceId} ${label}`).values()].map((own) => ({
+  return [...Map.groupBy(counts, ({ serviceId, label }) => `${serviceId} ${label}`).values()].map((own) => ({
     ...own[0]!,
     connections: own.reduce((sum, { connections }) => sum + connections, 0),
   }));

@@ -83,7 +83,7 @@ export class DataPlaneClient {
     });
     this.#exit = new Promise((resolve) => this.#worker.once("exit", resolve));
     this.#worker.on("message", (message: FromDataPlane) => this.#received(message));
-    this.#worker.on("error", (error) => {
+    this.#worker.on("error", (error: Error) => {
       log(`the data plane thread failed: ${stackOf(error)}`, "err");
       this.#fail(error);
     });

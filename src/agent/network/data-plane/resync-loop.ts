@@ -36,7 +36,7 @@ export async function runResyncs(options: ResyncLoopOptions): Promise<never> {
   const { plane, repairs, intervalMs, flush, flushedMs, onProblems, onOutcome } = options;
   let wasRefused = false;
   let wholeMs = performance.now();
-  for (let delayMs = intervalMs; ; ) {
+  for (let delayMs = intervalMs; ;) {
     await sleep(delayMs);
     const latestMs = performance.now() + MAX_DELAY_MS;
     while (performance.now() < Math.min(flushedMs() + QUIET_MS, latestMs)) await sleep(QUIET_MS);
@@ -75,7 +75,7 @@ export async function runResyncs(options: ResyncLoopOptions): Promise<never> {
 
 /** Yields functions that together do `work` for each sandbox. Each must be called before the next one is taken. */
 export function* slices(sandboxIds: readonly string[], work: (sandboxId: string) => void): Generator<() => void> {
-  for (let next = 0; next < sandboxIds.length; ) {
+  for (let next = 0; next < sandboxIds.length;) {
     yield () => {
       const untilMs = performance.now() + SLICE_MS;
       do work(sandboxIds[next++]!);

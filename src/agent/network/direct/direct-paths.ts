@@ -3,7 +3,6 @@ import { isDeepStrictEqual } from "node:util";
 import type { Family } from "../../../../ipvs/family.js";
 import type { Destination } from "../../../../ipvs/load-balancer.js";
 import { pairedIpv6 } from "../../../../overlay/paired-ipv6.js";
-import { groupBy } from "../../../async/get-or-add.js";
 import { rowPorts } from "../../../model/ports/publish-rows.js";
 import type { ServiceRow } from "../../cluster-view.js";
 import type { LocalTask } from "../local-task.js";
@@ -51,7 +50,7 @@ export type DirectPaths = ReadonlyMap<string, DirectPath>;
 /** @returns the objects of `before` for all that has not changed */
 export function directPaths(input: DirectInput, before: DirectPaths): DirectPaths {
   const paths = new Map<string, DirectPath>();
-  for (const [key, tasks] of groupBy(input.tasks, ({ task, networkId }) => serviceKey({ ...task, networkId }))) {
+  for (const [key, tasks] of Map.groupBy(input.tasks, ({ task, networkId }) => serviceKey({ ...task, networkId }))) {
     const row = input.shared.rows.services.get(key);
     if (!row || tcpPortsOf(row).length === 0) continue;
     const hasIpv6 = tasks.some(({ task }) => task.hasNativePorts);

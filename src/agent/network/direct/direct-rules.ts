@@ -5,7 +5,6 @@
 
 import type { PacketRule } from "../../../../netns/packet-filter/rules.js";
 import { RETURN_TABLES } from "../../../../overlay/administered.js";
-import { groupBy } from "../../../async/get-or-add.js";
 import type { PublishedPort } from "../local-task.js";
 
 /** The keys of the rules that count this traffic. A task is one backend of one service, so it needs no more. */
@@ -36,7 +35,7 @@ export function directRules({ gateway, address, nodeAddress, ports }: DirectRule
     };
   };
   // The ports that keep their numbers share a rule.
-  const byTarget = groupBy(tcp, ({ publishedPort, targetPort }) =>
+  const byTarget = Map.groupBy(tcp, ({ publishedPort, targetPort }) =>
     targetPort === publishedPort ? undefined : targetPort,
   );
   // A TCP connection to a port in host mode has this mark too, but is not translated here.

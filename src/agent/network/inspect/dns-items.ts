@@ -6,7 +6,6 @@ import {
   type ObservedItem,
   type ObserveRequest,
 } from "../../../api/generated/tswarm/v1/link.js";
-import { groupBy } from "../../../async/get-or-add.js";
 import { type ClusterView, type Endpoint, lifeState, preferReachable } from "../../cluster-view.js";
 import type { NetworkFacts } from "../network-facts.js";
 import { observedItem } from "./observed-item.js";
@@ -31,7 +30,7 @@ export function dnsItems(
   request: ObserveRequest,
 ): readonly ObservedItem[] {
   const items: ObservedItem[] = [];
-  const byService = groupBy(view.endpoints.values(), ({ serviceId }) => serviceId);
+  const byService = Map.groupBy(view.endpoints.values(), ({ serviceId }) => serviceId);
   for (const row of view.services.values()) {
     const facts = names.networks.get(row.networkId);
     if (!facts || facts.ingress || row.name === "") continue;

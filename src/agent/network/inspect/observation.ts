@@ -11,7 +11,7 @@ import type {
   ObserveRequest,
   ObserveResult,
 } from "../../../api/generated/tswarm/v1/link.js";
-import { getOrAdd, groupBy } from "../../../async/get-or-add.js";
+import { getOrAdd } from "../../../async/get-or-add.js";
 import { LastResult } from "../../../async/last-result.js";
 import { PAGE_ITEMS } from "../../../model/network/observed-pages.js";
 import { countRefusals, placesOfLists, sumRefusals } from "../allow-lists/refusals.js";
@@ -173,7 +173,7 @@ export class Observation {
     const counter = this.#counter;
     const itemOf = (drift: DestinationDrift): ObservedItem => balancerItem(place, drift, this.#plane);
     if (!counter) return drifts.filter((drift) => this.#rowKeyOf(drift) !== null).map(itemOf);
-    return [...groupBy(drifts, (drift) => this.#rowKeyOf(drift))].flatMap(([rowKey, own]) =>
+    return [...Map.groupBy(drifts, (drift) => this.#rowKeyOf(drift))].flatMap(([rowKey, own]) =>
       rowKey === null ? [] : counter.countService(rowKey, own, itemOf),
     );
   }

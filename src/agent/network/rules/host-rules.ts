@@ -3,7 +3,6 @@
 import type { Family } from "../../../../ipvs/family.js";
 import type { PacketRule, PacketRules, TransportProtocol } from "../../../../netns/packet-filter/rules.js";
 import { isIpv6 } from "../../../../overlay/ipv6.js";
-import { groupBy } from "../../../async/get-or-add.js";
 import type { PublishedPort } from "../local-task.js";
 import { nodePortRules } from "./host-node-ports.js";
 import { relayRules } from "./host-relay-rules.js";
@@ -196,7 +195,7 @@ function loopbackExceptions({ meshPorts, hostPorts, loopbackPrograms }: HostRule
 /** The ports of a task that keep their numbers share their rules, so that a range needs no more than one port. */
 function hostPortGroups(ports: HostRulesInput["hostPorts"]): HostRulesInput["hostPorts"][] {
   const open = ports.filter(({ addresses }) => !addresses);
-  const groups = groupBy(
+  const groups = Map.groupBy(
     open,
     ({ protocol, address, hostAddress, publishedPort, targetPort }) =>
       `${protocol} ${address} ${hostAddress} ${publishedPort === targetPort ? "" : publishedPort}`,

@@ -4,7 +4,6 @@
  */
 import type { PacketMatch, PacketRule } from "../../../../netns/packet-filter/rules.js";
 import type { RefusedGateway } from "../../../api/generated/tswarm/v1/link.js";
-import { groupBy } from "../../../async/get-or-add.js";
 import { publishedName } from "../../../model/ports/narrowed-ports.js";
 import type { Endpoint } from "../../cluster-view.js";
 import type { PublishedPort } from "../local-task.js";
@@ -35,7 +34,7 @@ export function refusedGatewayRules(
     if (refusal.taskIds.includes(id)) return [drop("all", {})];
     const names = new Set(refusal.ports);
     const closed = ingressPorts.filter((port) => names.has(publishedName(port)));
-    const ofPorts = [...groupBy(closed, ({ protocol }) => protocol)].map(([protocol, ports]) =>
+    const ofPorts = [...Map.groupBy(closed, ({ protocol }) => protocol)].map(([protocol, ports]) =>
       drop(protocol, { protocol, destinationPorts: ports.map(({ publishedPort }) => publishedPort) }),
     );
     if (!refusal.isProxyRefused || httpPorts.length === 0) return ofPorts;

@@ -2,7 +2,6 @@
 
 import type { PacketMatch, PacketRule, PacketRules, RuleFamily } from "../../../../netns/packet-filter/rules.js";
 import type { RefusedGateway } from "../../../api/generated/tswarm/v1/link.js";
-import { groupBy } from "../../../async/get-or-add.js";
 import type { Endpoint } from "../../cluster-view.js";
 import { DNS_PORT, RESOLVER_ADDRESS } from "../../dns/constants.js";
 import { directRules } from "../direct/direct-rules.js";
@@ -301,7 +300,7 @@ function hostPortsToIngressAddress(
 function meshPortsToLanAddress({ ingress, ingressPorts, lanSources = [] }: SandboxRulesInput): PacketRule[] {
   if (!ingress || lanSources.length === 0) return [];
   // The ports that keep their numbers share a rule.
-  const byTarget = groupBy(
+  const byTarget = Map.groupBy(
     ingressPorts.filter(({ protocol }) => protocol === "udp"),
     ({ publishedPort, targetPort }) => (targetPort === publishedPort ? undefined : targetPort),
   );

@@ -12,7 +12,6 @@ import {
   type NativePort,
 } from "../../../api/generated/tswarm/v1/probe.js";
 import { TaskSample } from "../../../api/generated/tswarm/v1/task_traffic.js";
-import { groupBy } from "../../../async/get-or-add.js";
 import { openingCommand } from "../../../firewall/outbound.js";
 import {
   closingRule,
@@ -83,7 +82,7 @@ export function followClient(
   const family = familyOf(client);
   const usual = sandbox && family === "ip6" && delivery === Delivery.FORWARDED ? pairedIpv6(sandbox) : sandbox;
   const used = backends.filter(({ getsConnections }) => getsConnections);
-  const byHop = groupBy(used, ({ directAddress }) => directAddress || usual);
+  const byHop = Map.groupBy(used, ({ directAddress }) => directAddress || usual);
   using routes = new HostRoutes(family);
   using ofRelay = new HostRoutes("ip");
   const firewalls = hostFirewalls(family);

@@ -109,7 +109,7 @@ async function killChildren(
   await until(() => !children.some(isAlive), deadline);
   const areReaped = () => !children.some(({ pid }) => existsSync(`/proc/${pid}`));
   if (!signalProcess(parent, "SIGCONT")) return;
-  for (const endMs = performance.now() + WATCH_MS; !areReaped() && performance.now() < endMs; );
+  for (const endMs = performance.now() + WATCH_MS; !areReaped() && performance.now() < endMs;);
   // su stops itself when it learns that its child was stopped.
   const isDone = () => areReaped() || !signalProcess(parent, "SIGCONT");
   if (!areReaped()) await until(isDone, Math.min(performance.now() + BLOCKED_MS, deadline));

@@ -1,6 +1,5 @@
 /** Copies much data from one stream to another at little cost to the agent, whose heap is tuned for being small. */
 import type { Readable, Writable } from "node:stream";
-import { MessageChannel, type MessagePort } from "node:worker_threads";
 
 /** How much may wait to be written before reading pauses. With the 16 KiB of `pipe`, it would pause after every TLS record. */
 const MAX_PENDING_BYTES = 1 << 20;
@@ -26,17 +25,7 @@ export function pump(from: Readable, to: Writable): void {
   from.resume();
 }
 
-let closedPort: MessagePort | undefined;
-
-/**
- * Frees a chunk's memory at once, by transferring it to a closed port. Left to V8, every few megabytes of chunks would cause a collection of the
- * agent's whole heap. Node 20 has no ArrayBuffer.prototype.transfer.
- */
+/** Frees a chunk's memory at once. Left to V8, every few megabytes would cause a collection of the whole heap. */
 function free({ buffer, byteLength }: Buffer): void {
-  if (buffer.byteLength !== byteLength) return;
-  if (!closedPort) {
-    closedPort = new MessageChannel().port1;
-    closedPort.close();
-  }
-  closedPort.postMessage(undefined, [buffer as ArrayBuffer]);
+  if (byteLength > 0 && buffer.byteLength === byteLength) (buffer as ArrayBuffer).transfer(0);
 }

@@ -108,9 +108,5 @@ export class ImageArchive {
 
 function decoderFor(magic: string): Transform | undefined {
   if (magic.startsWith(GZIP)) return zlib.createGunzip({ chunkSize: CHUNK_BYTES });
-  if (magic !== ZSTD) return undefined;
-  const { createZstdDecompress } = zlib as { createZstdDecompress?: () => Transform };
-  if (!createZstdDecompress)
-    throw new Error("a layer is compressed with zstd, for which tsctl needs Node.js 22.15 or later");
-  return createZstdDecompress();
+  return magic === ZSTD ? zlib.createZstdDecompress() : undefined;
 }

@@ -1,5 +1,4 @@
 /** Joins the findings of `tsctl net check` that have the same cause. The module is pure. */
-import { groupBy } from "../../../async/get-or-add.js";
 import { counted, firstFew } from "../../../model/text/format.js";
 import { nameList } from "../../../operations/name-list.js";
 import { indented, wrapped } from "../../render/paragraphs.js";
@@ -25,7 +24,7 @@ const COLUMNS: readonly Column<ProbeRow>[] = [
 
 /** @param findings those of tunnels come before those of what passes them */
 export function causesOf(findings: readonly ProbeFinding[]): Causes {
-  const groups = [...groupBy(findings, (one) => one.fault ?? `${one.subject} ${one.code}`).values()].map(split);
+  const groups = [...Map.groupBy(findings, (one) => one.fault ?? `${one.subject} ${one.code}`).values()].map(split);
   const notes = groups.flatMap(({ others }, at) => {
     if (others.length === 0) return [];
     const whose = groups.length === 1 ? "The same cause" : `The cause in row ${at + 1}`;
@@ -54,7 +53,7 @@ export function renderCauses(rows: readonly ProbeRow[], columns: number | undefi
 /** The row shows the first subject, at the node that has the fault, or else at the one that most probes have missed. */
 function split(group: readonly ProbeFinding[]): { readonly row: ProbeRow; readonly others: readonly ProbeFinding[] } {
   const { subject, faultAt } = group[0]!;
-  const byTarget = groupBy(
+  const byTarget = Map.groupBy(
     group.filter((one) => one.subject === subject),
     ({ to }) => to,
   );

@@ -5,7 +5,6 @@
 import type { Node } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { MembersResponse_Cause as Cause } from "../../../api/generated/tswarm/v1/members.js";
 import { ProbeOutcome as Outcome, Probe, ProbeKind } from "../../../api/generated/tswarm/v1/probe.js";
-import { groupBy } from "../../../async/get-or-add.js";
 import { about, type Finding, say, wordsOf } from "../../../model/findings/finding.js";
 import { dataPathAddress, TUNNEL_ADDRESS_LABEL } from "../../../model/labels/node-labels.js";
 import { GOSSIP_PORT, WITHOUT_GOSSIP } from "../../../model/network/gossip-port.js";
@@ -56,7 +55,7 @@ export async function checkGossip(
   const results = await send(plan);
   // A probe that could not be sent says nothing about the port.
   const lost = plan.filter((_, at) => ![Outcome.PROBE_ANSWERED, Outcome.PROBE_FAILED].includes(results[at]!.outcome));
-  const closed = groupBy(lost, ({ to, protocol }) => `${nodeName(to)} ${to.id} ${protocol}`);
+  const closed = Map.groupBy(lost, ({ to, protocol }) => `${nodeName(to)} ${to.id} ${protocol}`);
   const ports = [...closed.keys()].sort().map((key) => {
     const probes = closed.get(key)!;
     return { ...probes[0]!, from: probes.map(({ from }) => from).sort() };
@@ -108,7 +107,9 @@ export function gossipRow(warning: GossipWarning) {
 /** Formats warnings, those with the same cause together: most often all hosts have the same firewall. */
 export function renderGossipWarnings(warnings: readonly GossipWarning[], columns?: number): string {
   if (warnings.length === 0) return "";
-  const groups = groupBy(warnings.map(gossipRow), ({ what, found, remedy }) => JSON.stringify([what, found, remedy]));
+  const groups = Map.groupBy(warnings.map(gossipRow), ({ what, found, remedy }) =>
+    JSON.stringify([what, found, remedy]),
+  );
   const paragraphs = [...groups.values()].map((group) => {
     const { what, found, remedy } = group[0]!;
     const nodes = nameList(group.map(({ node }) => node));

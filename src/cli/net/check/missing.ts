@@ -1,6 +1,5 @@
 /** Names the evidence that the nodes have not given. It shows neither that something works nor that it fails. The module is pure. */
 import type { NodeObservation } from "../../../api/generated/tswarm/v1/link.js";
-import { groupBy } from "../../../async/get-or-add.js";
 import type { Missing } from "../../../diagnosis/missing-evidence.js";
 import { nodeError } from "../../../diagnosis/network/drift-counts.js";
 import { isTswarmAgent } from "../../../model/labels/node-labels.js";
@@ -27,7 +26,7 @@ export function missingEvidence(
   checked: readonly CompletedProbe[],
   causes: Causes | undefined,
 ): readonly MissingEvidence[] {
-  const unsent = groupBy(checked.filter(isUnsent), ({ nodeId }) => nodeId);
+  const unsent = Map.groupBy(checked.filter(isUnsent), ({ nodeId }) => nodeId);
   const gapOf = (id: string): Omit<MissingEvidence, "nodes"> | undefined => {
     const [probe] = unsent.get(id) ?? [];
     if (probe) return { what: "probes", reason: probe.result.found };
@@ -43,7 +42,7 @@ export function missingEvidence(
     const gap = isTswarmAgent(node.description) && gapOf(node.id);
     return gap ? { ...gap, node: nodeName(node) } : [];
   });
-  return [...groupBy(gaps, ({ what, reason }) => `${what} ${reason}`).values()].map((alike) => {
+  return [...Map.groupBy(gaps, ({ what, reason }) => `${what} ${reason}`).values()].map((alike) => {
     const { what, reason } = alike[0]!;
     return { nodes: alike.map(({ node }) => node).sort(byName), what, reason };
   });

@@ -5,7 +5,6 @@ import {
   type Probe,
   ProbeResult,
 } from "../../../api/generated/tswarm/v1/probe.js";
-import { groupBy } from "../../../async/get-or-add.js";
 import { type Connection, TimeoutError } from "../../../operations/connection.js";
 import { ClientError } from "../../../operations/failure.js";
 import type { PlannedProbe } from "./plan.js";
@@ -21,7 +20,7 @@ export async function send(
   probes: readonly Pick<PlannedProbe, "nodeId" | "probe">[],
 ): Promise<readonly ProbeResult[]> {
   const results: ProbeResult[] = [];
-  const byNode = groupBy(probes.entries(), ([, { nodeId }]) => nodeId);
+  const byNode = Map.groupBy(probes.entries(), ([, { nodeId }]) => nodeId);
   await Promise.all(
     [...byNode].map(async ([nodeId, entries]) => {
       for (let start = 0; start < entries.length; start += PROBE_BATCH_SIZE) {

@@ -3,7 +3,6 @@ import type { Node, Service } from "../../../api/generated/docker/swarmkit/v1/ob
 import type { PortConfig } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import type { NodeObservation } from "../../../api/generated/tswarm/v1/link.js";
 import { type FollowClientResponse, NetworkProbeService } from "../../../api/generated/tswarm/v1/probe.js";
-import { groupBy } from "../../../async/get-or-add.js";
 import { type Missing, orMissing } from "../../../diagnosis/missing-evidence.js";
 import type { Finding } from "../../../model/findings/finding.js";
 import { isDockerNode } from "../../../model/labels/node-labels.js";
@@ -125,7 +124,7 @@ async function follow(
 /** Each question makes a node read its firewall, so it gets one at a time. One that is late gets no further ones. */
 async function askNodes(connection: Connection, visits: readonly Visit[], timeoutMs: number) {
   const answers = new Map<Visit, FollowClientResponse | Missing>();
-  const byNode = groupBy(visits, ({ entrance }) => entrance.node.id);
+  const byNode = Map.groupBy(visits, ({ entrance }) => entrance.node.id);
   const nodes = [...byNode.values()].map(([visit]) => visit!.entrance.node);
   const replies = await askEachNode(nodes, async (node) => {
     let silence = isDockerNode(node.description) ? { missing: "Docker does not report on its host" } : undefined;

@@ -3,7 +3,6 @@
  */
 import type { Network, Node } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { MeshBackend } from "../../../api/generated/tswarm/v1/probe.js";
-import { groupBy } from "../../../async/get-or-add.js";
 import { isDown } from "../../../diagnosis/facts.js";
 import { LOST_TCP, lostTcpRemedy } from "../../../diagnosis/network/lost-tcp-wording.js";
 import { hostOf } from "../../../diagnosis/wording.js";
@@ -27,7 +26,7 @@ interface Tunnels extends Pick<Evidence, "snapshot" | "observations"> {
 
 /** Returns the first step of each level that is not "ok", the gravest last; or else one for all tunnels. */
 export function tunnelSteps(tunnels: Tunnels, backends: readonly MeshBackend[]): readonly Finding[] {
-  const byNode = groupBy(
+  const byNode = Map.groupBy(
     backends.filter(({ nodeId }) => nodeId !== tunnels.node.id),
     ({ nodeId }) => nodeId,
   );

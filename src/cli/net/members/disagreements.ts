@@ -1,7 +1,6 @@
 /** Finds what is amiss in the nodes' views, as few sentences as a person needs. These functions are pure. */
 import { PathKind } from "../../../api/generated/tswarm/v1/link.js";
 import type { GossipMember } from "../../../api/generated/tswarm/v1/members.js";
-import { groupBy } from "../../../async/get-or-add.js";
 import { wireguardPort } from "../../../model/network/data-path.js";
 import { isDockerMember } from "../../../model/network/gossip-member.js";
 import { nameList } from "../../../operations/name-list.js";
@@ -97,7 +96,7 @@ function unusualState({ state }: GossipMember, node: NodeView | undefined): stri
 
 /** Says which nodes have no view or do not gossip, those with the same reason together. */
 function absences(nodes: readonly NodeView[]): readonly string[] {
-  return [...groupBy(nodes, whyAbsent)].flatMap(([reason, alike]) =>
+  return [...Map.groupBy(nodes, whyAbsent)].flatMap(([reason, alike]) =>
     reason === undefined ? [] : `${nameList(alike.map(({ hostname }) => hostname))}: ${reason}`,
   );
 }

@@ -1,7 +1,6 @@
 /** Finds what each task gets from the load balancers, and why one gets nothing. The module is pure. */
 import type { Service, Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { groupBy } from "../../../async/get-or-add.js";
 import { working } from "../../../diagnosis/connections/calls.js";
 import { isDown } from "../../../diagnosis/facts.js";
 import { shownTaskName } from "../../../diagnosis/wording.js";
@@ -32,7 +31,7 @@ export interface Backend {
 export function backendsOf(evidence: Evidence, service: Service): readonly Backend[] {
   const { snapshot, survey } = evidence;
   const destinations = destinationsOf(evidence, service);
-  const byTask = groupBy(destinations, ({ taskId }) => taskId);
+  const byTask = Map.groupBy(destinations, ({ taskId }) => taskId);
   const shares = sharesOf(evidence, destinations);
   const tasks = (snapshot.tasksByService.get(service.id) ?? []).filter(
     (task) => byTask.has(task.id) || (isWanted(task) && !hasEnded(task)),
@@ -69,7 +68,7 @@ function sharesOf({ snapshot }: Evidence, destinations: readonly Destination[]):
     return task !== undefined && !runsWithTraffic(task) && sandboxes === 1 && place.endsWith(taskId);
   };
   const chosen = destinations.filter((one) => one.weight > 0 && !isSelfCall(one));
-  const balancers = groupBy(chosen, ({ nodeId, place, networkId }) => `${nodeId} ${place} ${networkId}`);
+  const balancers = Map.groupBy(chosen, ({ nodeId, place, networkId }) => `${nodeId} ${place} ${networkId}`);
   const shares = new Map<string, number>();
   const total = [...balancers.values()].reduce((sum, some) => sum + some[0]!.sandboxes, 0);
   for (const some of balancers.values()) {

@@ -1,6 +1,5 @@
 /** Lists the kernel objects that have drifted, and joins the nodes that agree. The module is pure. */
 import type { ObservedItem } from "../../../api/generated/tswarm/v1/link.js";
-import { groupBy } from "../../../async/get-or-add.js";
 import { isDrifted, itemState } from "../../../diagnosis/network/drift-counts.js";
 import { readable } from "../../../diagnosis/wording.js";
 import type { Evidence } from "./evidence.js";
@@ -19,7 +18,7 @@ export interface Drift {
 export function driftOf({ snapshot, observations }: Evidence): readonly Drift[] {
   const likeness = ({ place, kind, state }: ObservedItem): string => JSON.stringify([place, kind, state]);
   const ofNodes = observations.flatMap(({ nodeId, result }) =>
-    [...groupBy((result?.items ?? []).filter(isDrifted), likeness).values()].map((alike) => {
+    [...Map.groupBy((result?.items ?? []).filter(isDrifted), likeness).values()].map((alike) => {
       const first = alike[0]!;
       const drift = {
         place: readable(snapshot, first.place),
@@ -31,7 +30,7 @@ export function driftOf({ snapshot, observations }: Evidence): readonly Drift[] 
       return { nodeId, drift };
     }),
   );
-  return [...groupBy(ofNodes, ({ drift }) => JSON.stringify(drift)).values()].map((alike) => ({
+  return [...Map.groupBy(ofNodes, ({ drift }) => JSON.stringify(drift)).values()].map((alike) => ({
     ...alike[0]!.drift,
     nodeIds: alike.map(({ nodeId }) => nodeId),
   }));

@@ -5,7 +5,6 @@ import {
   PortConfig_Protocol as Protocol,
   PortConfig_PublishMode as PublishMode,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { groupBy } from "../../../async/get-or-add.js";
 import { nodeError } from "../../../diagnosis/network/drift-counts.js";
 import type { Encryption } from "../../../model/encryption/network-encryption.js";
 import type { PortRange } from "../../../model/ports/port-ranges.js";
@@ -71,7 +70,7 @@ function portPaths(evidence: Evidence, service: Service, { port, ways }: PortWay
   const addresses = restrictionOf(service.spec).addressesOf(port);
   return {
     entry: { kind: "port", service: serviceName(service), port, addresses },
-    paths: joined([...groupBy(ways, ({ node }) => node.id)].map(([id, some]) => [id, pathOf(id, some)])),
+    paths: joined([...Map.groupBy(ways, ({ node }) => node.id)].map(([id, some]) => [id, pathOf(id, some)])),
   };
 }
 
@@ -99,7 +98,7 @@ function localPath(own: readonly Destination[]): BalancedPath["local"] {
 
 function joined(byNode: readonly (readonly [nodeId: string, path: Path])[]): EntryPaths["paths"] {
   if (byNode.length === 0) return [{ path: { kind: "unused" }, nodeIds: [] }];
-  return [...groupBy(byNode, ([, path]) => JSON.stringify(path)).values()]
+  return [...Map.groupBy(byNode, ([, path]) => JSON.stringify(path)).values()]
     .map((alike) => ({ path: alike[0]![1], nodeIds: alike.map(([nodeId]) => nodeId) }))
     .sort((a, b) => Number(worksWell(a.path)) - Number(worksWell(b.path)) || a.nodeIds.length - b.nodeIds.length);
 }

@@ -1,6 +1,5 @@
 /** Sums up the steps of outside clients through all nodes, for all ports of a service. The module is pure. */
 import type { Service } from "../../../api/generated/docker/swarmkit/v1/objects.js";
-import { groupBy } from "../../../async/get-or-add.js";
 import { type Finding, type Level, type Phrase, say } from "../../../model/findings/finding.js";
 import { portKey } from "../../../model/ports/publish-label.js";
 import { nameList } from "../../../operations/name-list.js";
@@ -25,11 +24,11 @@ export function portFaults(service: Service, ports: readonly PortWays[]): readon
       return step ? { port: portKey(port), nodeId: node.id, step } : [];
     }),
   );
-  const byPort = [...groupBy(stops, ({ port, step }) => `${port} ${stepKey(step)}`).values()].map((alike) => ({
+  const byPort = [...Map.groupBy(stops, ({ port, step }) => `${port} ${stepKey(step)}`).values()].map((alike) => ({
     ...alike[0]!,
     nodeIds: [...new Set(alike.map(({ nodeId }) => nodeId))],
   }));
-  return [...groupBy(byPort, ({ step, nodeIds }) => `${stepKey(step)} ${nodeIds}`).values()].map((alike) => {
+  return [...Map.groupBy(byPort, ({ step, nodeIds }) => `${stepKey(step)} ${nodeIds}`).values()].map((alike) => {
     const { step, nodeIds } = alike[0]!;
     const message = summaryOf(
       step,

@@ -1,5 +1,4 @@
 /** Picks the problems of `tsctl why` that bear on whether the subject can be reached. The module is pure. */
-import { groupBy } from "../../../async/get-or-add.js";
 import { connectionProblems } from "../../../diagnosis/connections/problems.js";
 import { findProblems } from "../../../diagnosis/find-problems.js";
 import { routesOf } from "../../../diagnosis/ingress/routes.js";
@@ -50,7 +49,7 @@ export function problemFaults(evidence: Evidence, nodeIds: ReadonlySet<string>):
     const level = STEPS[problem.kind] ? levelOnNode(evidence, problem, nodeIds) : levelInService(evidence, problem);
     return level ? { problem, fault: problemFault(evidence, withoutOthers(evidence, problem), level) } : [];
   });
-  const alike = groupBy(judged, ({ problem, fault }) =>
+  const alike = Map.groupBy(judged, ({ problem, fault }) =>
     problem.subject.kind === "node" ? `${problem.kind} ${fault.level} ${fault.message}` : problem.key,
   );
   return [

@@ -2,7 +2,6 @@
  * Joins the diagnosis of `tsctl why`, the steps of `tsctl net check CLIENT PORT` and the state of the kernels into one
  * list of faults. Evidence that is missing is a fault too. The module is pure.
  */
-import { groupBy } from "../../../async/get-or-add.js";
 import { isDrifted, nodeError } from "../../../diagnosis/network/drift-counts.js";
 import { scopeTest } from "../../../diagnosis/network/drift-problems.js";
 import { agentCommand } from "../../../diagnosis/nodes/node-problems.js";
@@ -71,7 +70,7 @@ function silentNodes({ snapshot, observations, survey }: Evidence, { nodeIds }: 
     if (reason === undefined || !nodeIds.has(node.id)) return [];
     return { finding: NODE.unknown("unread", "the node was not checked", run("net check")), id: node.id, reason };
   });
-  return [...groupBy(silent, ({ reason }) => reason)].map(([reason, alike]) =>
+  return [...Map.groupBy(silent, ({ reason }) => reason)].map(([reason, alike]) =>
     faultOf(alike[0]!.finding, { nodeIds: alike.map(({ id }) => id), cause: readable(snapshot, reason) }),
   );
 }
@@ -92,7 +91,7 @@ function emptyBalancers({ paths, backends }: Parts): readonly Fault[] {
       path.kind === "no-backend" && served.has(service) ? { service, nodeIds } : [],
     ),
   );
-  return [...groupBy(empty, ({ service }) => service)].map(([service, alike]) =>
+  return [...Map.groupBy(empty, ({ service }) => service)].map(([service, alike]) =>
     faultOf(BACKEND.error("not-balanced", "the load balancer has no backend", run("why", service)), {
       service,
       nodeIds: [...new Set(alike.flatMap(({ nodeIds }) => nodeIds))],

@@ -6,7 +6,6 @@ import {
   ConnectResult_Outcome as Outcome,
 } from "../../../api/generated/tswarm/v1/connection_check.js";
 import type { TaskSample } from "../../../api/generated/tswarm/v1/task_traffic.js";
-import { groupBy } from "../../../async/get-or-add.js";
 import { outerAddress } from "../../../model/labels/node-labels.js";
 import { canonicalIp } from "../../../model/network/address.js";
 import { DEFAULT_DATA_PATH_PORT } from "../../../model/network/data-path.js";
@@ -120,7 +119,7 @@ function knownAddresses(question: Question): readonly string[] {
 /** A node that spoils TCP checksums loses its SYN-ACKs, but not its resets. Its SYNs are lost too, which tells it from a rule in a task. */
 async function losingBack(connection: Connection, caller: Task | undefined, backends: readonly Backend[]) {
   const lost = new Set<string>();
-  const tries = [...groupBy(backends, ({ task }) => task.nodeId)].map(async ([nodeId, [backend]]) => {
+  const tries = [...Map.groupBy(backends, ({ task }) => task.nodeId)].map(async ([nodeId, [backend]]) => {
     const address = caller && nodeId !== caller.nodeId && addressesOn(caller, backend!.network).find(isIPv4);
     if (!address) return;
     const targets = [{ address, echoAddress: "", triesOtherPort: false }];

@@ -8,7 +8,6 @@ import {
   TaskState,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import type { ConnectTarget } from "../../../api/generated/tswarm/v1/connection_check.js";
-import { groupBy } from "../../../async/get-or-add.js";
 import { callingAddresses } from "../../../diagnosis/connections/lists.js";
 import { isDown } from "../../../diagnosis/facts.js";
 import { shownTaskName } from "../../../diagnosis/wording.js";
@@ -64,7 +63,7 @@ export const MAX_ADDRESSES = 40;
 /** Chooses one task on each node, since the tasks of a node share its tunnels and its firewall. */
 export function callersOf(snapshot: ClusterSnapshot, service: Service): readonly Task[] {
   const running = runningTasks(snapshot, service).filter(({ nodeId }) => !isDown(snapshot.nodes.get(nodeId)));
-  const chosen = [...groupBy(running, ({ nodeId }) => nodeId).values()].map((tasks) => bestTask(tasks, [])!);
+  const chosen = [...Map.groupBy(running, ({ nodeId }) => nodeId).values()].map((tasks) => bestTask(tasks, [])!);
   return chosen.sort(byTaskName(snapshot));
 }
 
@@ -185,7 +184,7 @@ export function expectedAddresses(question: Question): readonly string[] {
 
 /** Returns the backends that are tried: as many of each family. */
 export function triedBackends({ backends }: Target): readonly Backend[] {
-  return [...groupBy(backends, ({ address }) => isIP(address)).values()].flatMap((some) =>
+  return [...Map.groupBy(backends, ({ address }) => isIP(address)).values()].flatMap((some) =>
     some.slice(0, MAX_ADDRESSES),
   );
 }

@@ -1,6 +1,5 @@
 import type { Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskSample, TaskTrafficService } from "../../../api/generated/tswarm/v1/task_traffic.js";
-import { groupBy } from "../../../async/get-or-add.js";
 import { orMissing } from "../../../diagnosis/missing-evidence.js";
 import type { Connection } from "../../../operations/connection.js";
 import { askEachNode } from "../../../operations/nodes/ask-each-node.js";
@@ -20,7 +19,7 @@ export async function sampleTasks(
   tasks: readonly Task[],
   { listenMs = 0, timeoutMs = CALL_TIMEOUT_MS }: { readonly listenMs?: number; readonly timeoutMs?: number } = {},
 ): Promise<ReadonlyMap<string, TaskSample>> {
-  const byNode = groupBy(tasks, ({ nodeId }) => nodeId);
+  const byNode = Map.groupBy(tasks, ({ nodeId }) => nodeId);
   const idsOn = (nodeId: string) =>
     byNode
       .get(nodeId)!

@@ -2,7 +2,6 @@
 import { isIP } from "node:net";
 import type { Network, Service } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { ConnectResult_Outcome as Outcome } from "../../../api/generated/tswarm/v1/connection_check.js";
-import { groupBy } from "../../../async/get-or-add.js";
 import { isDown } from "../../../diagnosis/facts.js";
 import { mtuCommand } from "../../../diagnosis/network/lost-packets.js";
 import { LOST_TCP, lostTcpRemedy } from "../../../diagnosis/network/lost-tcp-wording.js";
@@ -100,7 +99,7 @@ export function withoutBackends(evidence: Evidence, service: Service, network: N
 function tunnelSteps(evidence: Evidence, backends: readonly Backend[]): readonly Finding[] {
   const { task, results } = evidence;
   const remote = backends.filter((one) => results.has(one.address) && one.task.nodeId !== task?.nodeId);
-  return [...groupBy(remote, (one) => one.task.nodeId)].map(([id, some]) => tunnelStep(evidence, id, some));
+  return [...Map.groupBy(remote, (one) => one.task.nodeId)].map(([id, some]) => tunnelStep(evidence, id, some));
 }
 
 /** One backend that answers shows that the tunnel to its node works. */

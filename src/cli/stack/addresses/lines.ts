@@ -5,7 +5,6 @@ import {
   AddressAnswer_Outcome as Outcome,
 } from "../../../api/generated/tswarm/v1/address_check.js";
 import { timestampMs } from "../../../api/time.js";
-import { groupBy } from "../../../async/get-or-add.js";
 import { answerText, fails, passes } from "../../../model/ingress/check-results.js";
 import { shortList } from "../../../stacks/compose/warnings.js";
 import { unknownAddressNote } from "../../node/unknown-address.js";
@@ -28,7 +27,7 @@ export function addressLines(
       address.obstacle ?? (address.checks?.some(fails) ? undefined : judge(address, answers.get(address)));
     return finding ? { ...address, ...finding } : [];
   });
-  const groups = groupBy(found, ({ service, verb, detail }) => `${service} ${verb} ${detail}`);
+  const groups = Map.groupBy(found, ({ service, verb, detail }) => `${service} ${verb} ${detail}`);
   const lines = [...groups.values()].map((alike) => {
     const { service, verb, detail } = alike[0]!;
     return `${service} ${verb} at ${shortList([...new Set(alike.map(({ text }) => text))])}${detail ? `: ${detail}` : ""}`;

@@ -1,7 +1,6 @@
 /** Words the end of a failed deployment: what has failed, why, what runs now, and what helps. This module is pure. */
 import { type Deployment, Deployment_State as State } from "../../../api/generated/tswarm/v1/deployments.js";
 import type { ListReleasesResponse, RunningReleases_Entry } from "../../../api/generated/tswarm/v1/releases.js";
-import { groupBy } from "../../../async/get-or-add.js";
 import { FORBIDDEN } from "../../../model/ingress/check-results.js";
 import { routeLabel } from "../../../model/ingress/http-routes.js";
 import { lastWorking } from "../../../model/stacks/releases.js";
@@ -135,7 +134,7 @@ export function runningLines(
   // A job that has failed, or a server that nobody can reach, does not count as down.
   const isPlain = ({ service, numbers, isDown }: RunningReleases_Entry): boolean =>
     numbers.length === 1 && !isDown && !(service === failed?.service && isNew(numbers[0]!));
-  const byRelease = [...groupBy(entries.filter(isPlain), ({ numbers }) => numbers[0]!)].sort(([a], [b]) => a - b);
+  const byRelease = [...Map.groupBy(entries.filter(isPlain), ({ numbers }) => numbers[0]!)].sort(([a], [b]) => a - b);
   const versionText = (number: number): string => `${isNew(number) ? "the new " : ""}${releasesText([number])}`;
   if (byRelease.length === 1 && entries.every(isPlain)) return allRun(versionText(byRelease[0]![0]));
   return [

@@ -2,7 +2,6 @@
 
 import type { RequestCounts } from "../../../api/generated/tswarm/v1/ingress.js";
 import type { ServiceTraffic, TrafficAmounts } from "../../../api/generated/tswarm/v1/link.js";
-import { groupBy } from "../../../async/get-or-add.js";
 import { routesOf } from "../../../diagnosis/ingress/routes.js";
 import { NO_COUNTS } from "../../../model/ingress/request-outcomes.js";
 import { serviceRow } from "../../../model/network/service-row.js";
@@ -96,7 +95,7 @@ export function requestRows(snapshot: ClusterSnapshot, query: Route, serviceId?:
 /** @param route searches and pages the services; without one the rows are networks */
 export function trafficData(snapshot: ClusterSnapshot, answer: TrafficAnswer, route: Route | undefined): TrafficData {
   const known = answer.services.filter(({ serviceId }) => snapshot.services.has(serviceId));
-  const groups = groupBy(known, (one) => (route ? one.serviceId : one.networkId));
+  const groups = Map.groupBy(known, (one) => (route ? one.serviceId : one.networkId));
   const matches = searchOf(route ?? {});
   const rows = [...groups]
     .map(([id, parts]) => {

@@ -36,7 +36,7 @@ export function issuerOf(pem: Buffer): Issuer | undefined {
 /** Splits bytes into the DER elements that they consist of. Certificates have been checked by the parser of Node before. */
 function elements(bytes: Buffer): Element[] {
   const found: Element[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const short = bytes[at + 1]!;
     const extra = short < 0x80 ? 0 : short & 0x7f;
     const length = extra === 0 ? short : bytes.readUIntBE(at + 2, extra);

@@ -1,6 +1,6 @@
 /** Sums up what decides who may call each service through a proxy. The module is pure. */
 import type { IngressSettings, ProxyRoute } from "../../../api/generated/tswarm/v1/ingress.js";
-import { getOrAdd, groupBy } from "../../../async/get-or-add.js";
+import { getOrAdd } from "../../../async/get-or-add.js";
 import { hostAndWildcard } from "../../../model/ingress/route-paths.js";
 import { digestOf } from "../../link/missed-limits.js";
 
@@ -12,7 +12,7 @@ export function accessDigests(routes: readonly ProxyRoute[], settings: IngressSe
   const { isEnabled, constraints, trustedProxies, proxyProtocol } = settings;
   const digestsOfHosts = new Map<string, string[]>();
   const hostsOfServices = new Map<string, Set<string>>();
-  for (const [host, own] of groupBy(routes, (route) => route.host)) {
+  for (const [host, own] of Map.groupBy(routes, (route) => route.host)) {
     const digest = digestOf(
       own.map(({ path, isPlain, shares }) => [host, path, isPlain, shares.map((one) => one.rules)]),
     );

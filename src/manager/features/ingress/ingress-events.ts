@@ -1,6 +1,5 @@
 /** Derives the events of the ingress from the changes of its settings. The module is pure. */
 import type { IngressPolicy, IngressSettings } from "../../../api/generated/tswarm/v1/ingress.js";
-import { groupBy } from "../../../async/get-or-add.js";
 import { Fields } from "../../../model/history/field-changes.js";
 import { isSecretHeader } from "../../../model/ingress/http-settings.js";
 import type { NewEvent } from "../../../store/cause.js";
@@ -68,7 +67,7 @@ function fieldsOf(settings: IngressSettings): Fields {
 
 /** One event stands for all routes of a service, which may have thousands. */
 export function openingEvents(found: readonly Opening[]): readonly NewEvent[] {
-  return [...groupBy(found, ({ serviceId }) => serviceId)].map(([serviceId, own]) => {
+  return [...Map.groupBy(found, ({ serviceId }) => serviceId)].map(([serviceId, own]) => {
     const { name, text } = own[0]!;
     const message = `${text}${own.length > 1 ? `; ${own.length - 1} more routes of the same service also lose protection` : ""}`;
     return { type: "ingress", id: name, action: "open", attributes: { name }, message, serviceId, warning: true };

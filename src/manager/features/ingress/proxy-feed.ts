@@ -4,7 +4,6 @@ import type { Node } from "../../../api/generated/docker/swarmkit/v1/objects.js"
 import type { ProxyRecords } from "../../../api/generated/tswarm/v1/access_log.js";
 import type { ProxyReport, ProxyStatus } from "../../../api/generated/tswarm/v1/ingress.js";
 import type { ManagerMessage } from "../../../api/generated/tswarm/v1/link.js";
-import { groupBy } from "../../../async/get-or-add.js";
 import { LastResult } from "../../../async/last-result.js";
 import type { Log } from "../../../log/log.js";
 import { checkResults } from "../../../model/ingress/check-results.js";
@@ -236,7 +235,7 @@ export class ProxyFeed implements Proxies {
 
   /** Tells each node which of its tasks a proxy suspects. A link that is blocked misses that, and its checks come later. */
   #passOnSuspects(suspects: readonly string[]): void {
-    const byNode = this.#store.view((read) => groupBy(suspects, (id) => read.get("task", id)?.nodeId ?? ""));
+    const byNode = this.#store.view((read) => Map.groupBy(suspects, (id) => read.get("task", id)?.nodeId ?? ""));
     for (const [nodeId, taskIds] of byNode) {
       const stream = this.#streams.get(nodeId);
       if (stream && !stream.blocked) stream.send({ message: { $case: "suspects", value: { taskIds } } });

@@ -2,7 +2,6 @@
 import { isDeepStrictEqual } from "node:util";
 import type { ProxyRoute } from "../../../api/generated/tswarm/v1/ingress.js";
 import { RouteRules } from "../../../api/generated/tswarm/v1/route_rules.js";
-import { groupBy } from "../../../async/get-or-add.js";
 import { isProtected } from "../../../model/ingress/released-proxy.js";
 import { hostAndWildcard, matchesPath, routeOfRequest, sampleRequests } from "../../../model/ingress/route-paths.js";
 import { includes, rangeOf } from "../../../model/network/address.js";
@@ -39,8 +38,8 @@ const LOSSES: readonly (readonly [text: string, isLost: (before: RouteRules, aft
 
 /** Finds the requests that both tables route, and that pass fewer access rules afterwards. */
 export function openings(before: readonly ProxyRoute[], after: readonly ProxyRoute[]): readonly Opening[] {
-  const known = groupBy(before, ({ host }) => host);
-  const wanted = groupBy(after, ({ host }) => host);
+  const known = Map.groupBy(before, ({ host }) => host);
+  const wanted = Map.groupBy(after, ({ host }) => host);
   const found = new Map<string, Opening>();
   for (const host of new Set([...known.keys(), ...wanted.keys()])) {
     const old = routesOfHost(known, host);
@@ -68,7 +67,7 @@ export function openings(before: readonly ProxyRoute[], after: readonly ProxyRou
 
 /** Lists the paths of the routes that differ. A host may have thousands, and only requests for these can open. */
 function changedPaths(before: readonly ProxyRoute[], after: readonly ProxyRoute[]): readonly string[] {
-  const pairs = groupBy([...before, ...after], ({ host, path }) => host + path);
+  const pairs = Map.groupBy([...before, ...after], ({ host, path }) => host + path);
   return [...pairs.values()].flatMap(([one, other]) => (isDeepStrictEqual(one, other) ? [] : one!.path));
 }
 

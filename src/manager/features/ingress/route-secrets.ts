@@ -1,7 +1,6 @@
 /** Finds the secrets that routes and policies mean by `secret:NAME`. The module is pure. */
 import type { Secret } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
-import { groupBy } from "../../../async/get-or-add.js";
 import { type CertificateSource, secretsOfRouting, serviceRouting } from "../../../model/ingress/http-routes.js";
 import { inVersionOrder, STACK_LABEL, VERSION_LABEL } from "../../../model/labels/stack-labels.js";
 import { failedPrecondition } from "../../../rpc/status-error.js";
@@ -42,7 +41,7 @@ function newestOf(read: StoreReader, name: string): Secret | undefined {
 
 function newestVersions(read: StoreReader, secrets: readonly Secret[]): ReadonlyMap<string, Secret> {
   const firstName = ({ spec }: Secret) => spec?.annotations?.labels[VERSION_LABEL];
-  const groups = [...groupBy(secrets.filter(firstName), (secret) => nameKey(firstName(secret)!))];
+  const groups = [...Map.groupBy(secrets.filter(firstName), (secret) => nameKey(firstName(secret)!))];
   return new Map(
     groups.map(([key, later]) => [key, inVersionOrder([...read.find("secret", "name", key), ...later]).at(-1)!]),
   );

@@ -2,7 +2,7 @@
 
 import type { Service, Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { BackendStatus, ProxyRoute, RouteStatus } from "../../../api/generated/tswarm/v1/ingress.js";
-import { getOrAdd, groupBy } from "../../../async/get-or-add.js";
+import { getOrAdd } from "../../../async/get-or-add.js";
 import { checkResults, isInRotation } from "../../../model/ingress/check-results.js";
 import { serviceRouting } from "../../../model/ingress/http-routes.js";
 import { portNumbers, taskTarget } from "../../../model/ingress/http-targets.js";
@@ -47,7 +47,7 @@ function isScaledToZero(service: Service | undefined): boolean {
 }
 
 function inRotation(tasks: readonly Task[]): readonly Task[] {
-  const byRoute = groupBy(tasks.flatMap(checkResults), ({ route }) => route);
+  const byRoute = Map.groupBy(tasks.flatMap(checkResults), ({ route }) => route);
   return tasks.filter((task) => {
     const results = checkResults(task);
     return results.length === 0 || results.some((one) => isInRotation(one, byRoute.get(one.route)!));

@@ -1,5 +1,4 @@
 /** Says what a move to tswarm changes in the effect of a host's firewall, and what keeps it as it is. It reads only the sets that rules look up. */
-import { groupBy } from "../../../async/get-or-add.js";
 import type { Clients } from "../../../firewall/clients.js";
 import { type Remark, refusal, warning } from "../findings.js";
 import { lineWithUse, type RuleUse, ruleUses } from "./bridge-uses.js";
@@ -76,7 +75,7 @@ export function firewallReturnFindings(
 
 /** Ports that change in the same way share a sentence. */
 function describeChanges(changes: readonly PortChange[]): readonly string[] {
-  const sentences = groupBy(changes, sentenceOf);
+  const sentences = Map.groupBy(changes, sentenceOf);
   sentences.delete("");
   const unclear = changes.flatMap((change) => (change.kind === "unclear" ? [change] : []));
   const rules = [...new Set(unclear.map(({ rule }) => `"${rule}"`))];

@@ -3,7 +3,6 @@ import {
   RestartPolicy_RestartCondition as Condition,
   RestartPolicy,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { groupBy } from "../../../async/get-or-add.js";
 import { isJob } from "../../../model/service-spec.js";
 import { asText } from "../../../model/template/task-template.js";
 import type { StackService } from "../../../rollout/stack.js";
@@ -89,7 +88,7 @@ export function withComposeMeaning(
   section: Field,
   context: StackContext,
 ): readonly StackService[] {
-  for (const [first, second] of groupBy(services, ({ spec }) => spec.annotations?.name).values()) {
+  for (const [first, second] of Map.groupBy(services, ({ spec }) => spec.annotations?.name).values()) {
     if (!second) continue;
     throw section
       .child(second.name)!

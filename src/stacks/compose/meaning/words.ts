@@ -18,7 +18,7 @@ export function splitAsCompose(text: string): CommandLine | undefined {
     if (word !== undefined) words.push(word);
     word = undefined;
   };
-  for (let at = 0; at < text.length; ) {
+  for (let at = 0; at < text.length;) {
     PIECE.lastIndex = at;
     const [piece, single, double, plain] = PIECE.exec(text) ?? [];
     if (piece === undefined) return undefined;

@@ -1,6 +1,6 @@
 /** The codec of NetworkDB, and the mapping between its entries and rows. */
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   type BulkSync,
   type Change,
@@ -47,7 +47,7 @@ test("Docker's bulk syncs and user states are written again byte for byte", (t) 
   }
 });
 
-test("any changes survive encoding, and damaged bytes never throw", (t) => {
+test("any changes survive encoding, and damaged bytes never throw", async (t) => {
   const common = { type: fc.constantFrom(1, 2), lTime: fc.maxSafeNat(), nodeName: fc.string() };
   const value = fc.uint8Array().map((bytes) => Buffer.from(bytes));
   const entry = { networkId: fc.string(), tableName: fc.string(), key: fc.string(), value, residualReapTime: fc.nat() };
@@ -56,11 +56,11 @@ test("any changes survive encoding, and damaged bytes never throw", (t) => {
     fc.record({ kind: fc.constant("network"), ...common, networkId: fc.string() }),
     fc.record({ kind: fc.constant("table"), ...common, ...entry }),
   );
-  forAll(t, [fc.array(change.map((one) => ({ ...one }) as Change))], (changes) =>
+  await forAll(t, [fc.array(change.map((one) => ({ ...one }) as Change))], (changes) =>
     t.deepEqual(decodeMessage(encodeMessage({ kind: "changes", changes })), { kind: "changes", changes }),
   );
   const payloads = fc.constantFrom(...CAPTURED.flatMap((one) => one.payloads));
-  forAll(t, [payloads, fc.nat(), fc.nat(255)], { numRuns: 300 }, (payload, at, byte) => {
+  await forAll(t, [payloads, fc.nat(), fc.nat(255)], { numRuns: 300 }, (payload, at, byte) => {
     const message = decodeMessage(Buffer.from(payload).fill(byte, at % payload.length, (at % payload.length) + 1));
     const changes = message && "changes" in message ? message.changes : [];
     t.notThrows(() => rowsOf(changes.filter((one) => one.kind === "table")));

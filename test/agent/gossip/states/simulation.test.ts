@@ -1,7 +1,7 @@
 /** Tests roles that change all the time, while gossip loses, repeats and reorders its messages, the relay lags, and the receiver restarts. */
 import { deepStrictEqual } from "node:assert";
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Endpoint } from "../../../../src/agent/cluster-view.js";
 import { stateLists } from "../../../../src/agent/gossip/states/endpoint-states.js";
 import { StateAmendments } from "../../../../src/agent/gossip/states/state-amendments.js";
@@ -92,8 +92,8 @@ const STEP = fc.oneof(
   fc.record({ kind: fc.constant("restart") }),
 );
 
-test("a node always has the newest role that it has heard of, and uses only the newest primary", (t) => {
-  forAll(t, [fc.array(STEP, { minLength: 30, maxLength: 100 })], { numRuns: 200 }, (steps) => {
+test("a node always has the newest role that it has heard of, and uses only the newest primary", async (t) => {
+  await forAll(t, [fc.array(STEP, { minLength: 30, maxLength: 100 })], { numRuns: 200 }, (steps) => {
     const owners = new Owners();
     for (const id of TASK_IDS) owners.set(id, "standby");
     const heard = new Map(owners.rows);

@@ -12,7 +12,7 @@ function outboxFor(...nodeIds: readonly string[]): StateOutbox {
 /** Returns everything that is sent from a time on, as "TIME ADDRESS PAYLOAD". */
 function sent(outbox: StateOutbox, fromMs = 0): readonly string[] {
   const lines: string[] = [];
-  for (let nowMs: number | undefined = fromMs; nowMs !== undefined; ) {
+  for (let nowMs: number | undefined = fromMs; nowMs !== undefined;) {
     const { deliveries, nextMs } = outbox.take(nowMs);
     for (const { address, payload } of deliveries) lines.push(`${nowMs} ${address} ${payload}`);
     nowMs = nextMs;

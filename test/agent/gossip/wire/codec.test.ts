@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   openDatagram,
   openStream,
@@ -170,12 +170,12 @@ const pushPull: fc.Arbitrary<StreamMessage> = record({
   userState: fc.uint8Array(),
 });
 
-test("what is encoded and sealed is opened and decoded unchanged", (t) => {
-  forAll(t, [fc.array(message, { minLength: 1 })], SEEDED, (messages) => {
+test("what is encoded and sealed is opened and decoded unchanged", async (t) => {
+  await forAll(t, [fc.array(message, { minLength: 1 })], SEEDED, (messages) => {
     const sealed = sealDatagram(KEYS, encodeDatagram(messages.map(encodeMessage)));
     t.deepEqual(decodeDatagram(Uint8Array.from(openDatagram(KEYS, sealed))), messages);
   });
-  forAll(t, [fc.oneof(message, pushPull)], SEEDED, (one) => {
+  await forAll(t, [fc.oneof(message, pushPull)], SEEDED, (one) => {
     t.deepEqual(decodeStream(Uint8Array.from(openStream(KEYS, sealStream(KEYS, encodeStream(one))))), one);
   });
 });

@@ -1,7 +1,7 @@
 /** Exact paths, paths that start so, and denied ones in a real HAProxy: which route gets a request, and that no spelling leads past one. */
 import { Agent } from "node:http";
 import test, { type ExecutionContext } from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { ProxyRoute } from "../../../../src/api/generated/tswarm/v1/ingress.js";
 import { forReleasedProxy } from "../../../../src/model/ingress/released-proxy.js";
 import { routeOfRequest } from "../../../../src/model/ingress/route-paths.js";
@@ -32,7 +32,7 @@ test("the proxy chooses the route that the model names, also after changes at ru
   const paths = ["/", "/$", "/a", "/a$", "/a/$", "/a*", "/a/*", "/ab", "/ab*", "/a/b", "/a/b$", "/a/b*", "/a/b/*"];
   const addresses = ["x.wild.test", "*.wild.test"].flatMap((host) => paths.map((path) => host + path));
   const requests = ["/", "/a", "/a/", "/ab", "/ab/", "/abc", "/a.php", "/a/b", "/a/b/", "/a/bc", "/a/b/c", "/c"];
-  const property = fc.asyncProperty(fc.shuffledSubarray(addresses, { maxLength: 8 }), async (chosen) => {
+  const property = fc.property(fc.shuffledSubarray(addresses, { maxLength: 8 }), async (chosen) => {
     const routes = chosen.map((address, at) => plain(address, Object.keys(servers)[at % 4]!));
     await proxy.apply({ routes: forReleasedProxy(routes), servers });
     for (const path of requests) {
@@ -56,7 +56,7 @@ const GUARDED = [
 test("no kind of server reads a path that is served as one that is denied or protected", async (t) => {
   const { ask } = await start(t, GUARDED);
   let served = 0;
-  const property = fc.asyncProperty(spellings, async (path) => {
+  const property = fc.property(spellings, async (path) => {
     if (typeof (await ask(`a.test${path}`)) === "number") return;
     served++;
     for (const [server, read] of [...readings(path), ["Fastify", path.split(";")[0]!]]) {

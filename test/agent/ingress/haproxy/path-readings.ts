@@ -1,7 +1,7 @@
 /** The ways in which real servers read the target of a request. Each returns the path by which the server routes. This module is pure. */
 import { posix } from "node:path";
 import { parse } from "node:url";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 type Step = (path: string) => string;
 

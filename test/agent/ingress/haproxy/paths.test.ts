@@ -3,7 +3,7 @@ import { Agent } from "node:http";
 import { connect } from "node:net";
 import { text } from "node:stream/consumers";
 import test, { type ExecutionContext } from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import "../../../seed.js";
 import { rounds } from "../../../soak.js";
 import { answerer, http2Session, seenIn, sendHttp2 } from "./clients.js";
@@ -51,7 +51,7 @@ test("a path reaches a task only if every kind of server reads it as one of that
   const agent = new Agent({ keepAlive: true });
   t.teardown(() => agent.destroy());
   const passed = new Set<string>();
-  const property = fc.asyncProperty(spellings, fc.constantFrom("open.test", "guarded.test"), async (path, host) => {
+  const property = fc.property(spellings, fc.constantFrom("open.test", "guarded.test"), async (path, host) => {
     const answer = await answerer(proxy, `http://${host}${path}`, { agent });
     if (answer === 400 && /^(\/[a-z]+)*\/?$/.test(path)) throw new Error("a plain path is refused");
     if (answer === 400 || answer === 403) return;
@@ -69,7 +69,7 @@ test("a path is served if the readings agree, and on a host with one route whate
   const proxy = await start(t);
   const agent = new Agent({ keepAlive: true });
   t.teardown(() => agent.destroy());
-  const property = fc.asyncProperty(spellings, async (path) => {
+  const property = fc.property(spellings, async (path) => {
     if ((await answerer(proxy, `http://one.test${path}`, { agent })) !== "web") return false;
     const below = `/Files${path.replace(/(\.|%(25)?2e){2}/g, "...")}`;
     return (await answerer(proxy, `http://guarded.test${below}`, { agent })) === "web";

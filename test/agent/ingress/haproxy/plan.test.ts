@@ -1,6 +1,6 @@
 /** The pure parts of the control of HAProxy: layouts, plans, commands, counts, and what HAProxy prints. */
 import test from "ava";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { alertOf, haproxyVersion } from "../../../../src/agent/ingress/haproxy/command-line.js";
 import { commandsOf } from "../../../../src/agent/ingress/haproxy/commands.js";
 import { configOf } from "../../../../src/agent/ingress/haproxy/config.js";
@@ -140,7 +140,7 @@ test("thousands of routes are sent in payloads that fit HAProxy's buffer", (t) =
   t.is(commands.flatMap(({ payload = "" }) => payload.match(/^host/gm) ?? []).length, routes.length);
 });
 
-test("no value becomes syntax: it is left out and reported, or it is one plain word", (t) => {
+test("no value becomes syntax: it is left out and reported, or it is one plain word", async (t) => {
   const syntax = fc.constantFrom(..." \t\r\n\0;#\\'\"$%{}[]()<!,=|é", "<<", "\n\n", "; shutdown");
   const spoilt = (valid: string) =>
     fc.oneof(
@@ -164,7 +164,7 @@ test("no value becomes syntax: it is left out and reported, or it is one plain w
   };
   const texts = fc.record(Object.fromEntries(Object.entries(valid).map(([key, text]) => [key, spoilt(text)])));
   const number = fc.oneof({ arbitrary: fc.constant(80), weight: 5 }, fc.constantFrom(-1, 0.5, 1e21, Number.NaN));
-  forAll(t, [texts as fc.Arbitrary<typeof valid>, number, number], { numRuns: 500 }, (values, port, weight) => {
+  await forAll(t, [texts as fc.Arbitrary<typeof valid>, number, number], { numRuns: 500 }, (values, port, weight) => {
     const { host, path, serviceId, taskId, address, token, answer, proxy, name } = values;
     const layout = layoutOf({
       routes: [{ host, path, isPlain: false, shares: [{ serviceId, weight }] }],

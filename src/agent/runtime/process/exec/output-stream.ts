@@ -75,7 +75,7 @@ export class OutputStream extends Readable {
    */
   #drainTerminal(terminal: number): void {
     try {
-      for (let left = MAX_DRAIN_BYTES; left > 0; ) {
+      for (let left = MAX_DRAIN_BYTES; left > 0;) {
         const chunk = Buffer.alloc(READ_BYTES);
         const length = readSync(terminal, chunk);
         if (length === 0) return;

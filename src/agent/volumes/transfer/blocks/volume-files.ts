@@ -61,7 +61,7 @@ export function readAt(file: number, buffer: Uint8Array, position: number | null
 }
 
 export function writeAt(file: number, buffer: Uint8Array, position: number | null): void {
-  for (let done = 0; done < buffer.length; ) {
+  for (let done = 0; done < buffer.length;) {
     done += writeSync(file, buffer, done, buffer.length - done, position === null ? null : position + done);
   }
 }

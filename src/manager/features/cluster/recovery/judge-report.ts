@@ -8,7 +8,6 @@ import {
   type SurvivorReport,
   type UsedCopy,
 } from "../../../../api/generated/tswarm/v1/recovery.js";
-import { groupBy } from "../../../../async/get-or-add.js";
 import { parseAddress } from "../../../../model/network/address.js";
 import { hasSchedule } from "../../../../model/schedules/labels.js";
 import { isWanted } from "../../../../model/task-states.js";
@@ -38,7 +37,7 @@ export function withReport(recovery: Recovery, nodeId: string, claimed: Survivor
     MAX_ADDRESSES,
     recovery.services.flatMap(({ addresses }) => addresses),
   );
-  for (const [id, tasks] of groupBy(report.tasks, ({ serviceId }) => serviceId)) {
+  for (const [id, tasks] of Map.groupBy(report.tasks, ({ serviceId }) => serviceId)) {
     const service = read.get("service", id);
     const { serviceName: name, stack, isOfProject } = tasks[0]!;
     const before =
@@ -189,8 +188,8 @@ function usedCopies(
   const ranked = [...recovery.copies, ...reported].sort(
     (a, b) => Number(b.isInUse) - Number(a.isInUse) || b.sinceMs - a.sinceMs,
   );
-  return [...groupBy(ranked, ({ volume }) => volume).values()].flatMap((copies) =>
-    [...groupBy(copies, (copy) => copy.nodeId).values()]
+  return [...Map.groupBy(ranked, ({ volume }) => volume).values()].flatMap((copies) =>
+    [...Map.groupBy(copies, (copy) => copy.nodeId).values()]
       .map((ofNode) => ofNode[0]!)
       .filter(({ isInUse }, rank) => rank === 0 || isInUse),
   );

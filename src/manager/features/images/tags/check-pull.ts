@@ -1,7 +1,6 @@
 /** Finds out before a service is written whether its nodes have its image, or can pull it. */
 import { Service } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { CheckPullRequest, CheckPullResponse } from "../../../../api/generated/tswarm/v1/service_images.js";
-import { groupBy } from "../../../../async/get-or-add.js";
 import { familiarText, parseImage, withDefaultTag } from "../../../../model/images/image-reference.js";
 import { hasCredentialHelper, isLoginRefusal } from "../../../../model/images/registry-logins.js";
 import { containerOf } from "../../../../model/workload.js";
@@ -42,7 +41,7 @@ export async function checkPull(
   );
   const lacking = nodes.filter(({ id }) => held.get(id) === "");
   // A node with a credential helper has a login of its own.
-  const groups = groupBy(request.isLocalOnly ? [] : lacking, (node) => hasCredentialHelper(node, image) && node.id);
+  const groups = Map.groupBy(request.isLocalOnly ? [] : lacking, (node) => hasCredentialHelper(node, image) && node.id);
   const refused = await Promise.all(
     [...groups.values()].map(async (group) => {
       const { isDenied, problem } = await finder.askRegistry(image, pullOptions?.registryAuth ?? "", group);

@@ -9,7 +9,6 @@ import {
   type PullObstacles,
   PullObstacle_Reason as Reason,
 } from "../../../../api/generated/tswarm/v1/pull_checks.js";
-import { groupBy } from "../../../../async/get-or-add.js";
 import type { Log } from "../../../../log/log.js";
 import { familiarText, parseImage, withDefaultTag } from "../../../../model/images/image-reference.js";
 import { hasCredentialHelper, isLoginRefusal } from "../../../../model/images/registry-logins.js";
@@ -83,7 +82,7 @@ export class PullChecker {
   /** Asks the questions that are due. */
   async check(): Promise<void> {
     const needs = this.#store.view(pullNeeds);
-    const byImage = groupBy(needs, ({ image }) => image);
+    const byImage = Map.groupBy(needs, ({ image }) => image);
     const keys = new Set(needs.flatMap((need) => need.nodes.map((node) => keyOf(need, node))));
     for (const image of this.#surveys.keys()) if (!byImage.has(image)) this.#surveys.delete(image);
     for (const key of this.#trials.keys()) if (!keys.has(key)) this.#trials.delete(key);
@@ -101,7 +100,7 @@ export class PullChecker {
     for (const need of this.#store.view(pullNeeds)) {
       const { serviceId, image } = need;
       if (need.nodes.some(({ id }) => this.#surveys.get(image)?.has.get(id) === undefined)) unchecked.add(serviceId);
-      const byVerdict = groupBy(this.#pullsOf(need), ({ key }) => this.#trials.get(key)?.verdict);
+      const byVerdict = Map.groupBy(this.#pullsOf(need), ({ key }) => this.#trials.get(key)?.verdict);
       for (const [reason, pulls] of byVerdict) {
         const nodeIds = pulls.flatMap(({ nodes }) => nodes.map(({ id }) => id));
         if (reason === undefined) unchecked.add(serviceId);
@@ -113,7 +112,7 @@ export class PullChecker {
 
   #pullsOf(need: PullNeed): readonly Pull[] {
     const lacking = need.nodes.filter(({ id }) => this.#surveys.get(need.image)?.has.get(id) === false);
-    return [...groupBy(lacking, (node) => keyOf(need, node))].map(([key, nodes]) => ({ ...need, key, nodes }));
+    return [...Map.groupBy(lacking, (node) => keyOf(need, node))].map(([key, nodes]) => ({ ...need, key, nodes }));
   }
 
   async #survey(image: string, nodes: readonly Node[]): Promise<void> {

@@ -3,7 +3,6 @@
 import type { Service } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ProxyRoute, RouteShare } from "../../../../api/generated/tswarm/v1/ingress.js";
 import type { CheckRequest, CheckScope } from "../../../../api/generated/tswarm/v1/route_checks.js";
-import { groupBy } from "../../../../async/get-or-add.js";
 import { hostlessCheck } from "../../../../model/ingress/hostless-checks.js";
 import { type HttpRoute, isWildcard, serviceRouting } from "../../../../model/ingress/http-routes.js";
 import { NONE } from "../../../../model/ingress/http-settings.js";
@@ -31,9 +30,9 @@ export function checkRequests(
   services: readonly Service[],
   routes: readonly ProxyRoute[],
 ): ReadonlyMap<string, readonly CheckRequest[]> {
-  const byHost = groupBy(routes, ({ host }) => host);
+  const byHost = Map.groupBy(routes, ({ host }) => host);
   const all = services.map((service) => {
-    const byPort = groupBy(candidates(service, byHost), ({ share }) => share.target!.port);
+    const byPort = Map.groupBy(candidates(service, byHost), ({ share }) => share.target!.port);
     const hostless = hostlessCheck(service.spec);
     const requests = hostless ? [hostless] : [...byPort.values()].flatMap(choose).map((one) => requestOf(one, byHost));
     const isStrict = hasNewDefaults(service.spec);

@@ -1,7 +1,7 @@
 /** Lists the secrets, configs and networks that kept releases need, so that clean-ups spare them. */
 import type { ServiceSpec } from "../../../../api/generated/docker/swarmkit/v1/specs.js";
 import type { Release } from "../../../../api/generated/tswarm/v1/releases.js";
-import { getOrAdd, groupBy } from "../../../../async/get-or-add.js";
+import { getOrAdd } from "../../../../async/get-or-add.js";
 import { STACK_LABEL } from "../../../../model/labels/stack-labels.js";
 import type { NewEvent } from "../../../../store/cause.js";
 import type { StoreEvent } from "../../../../store/change.js";
@@ -65,7 +65,7 @@ export function withEndedReleases(event: NewEvent, { kind, object }: StoreEvent,
 export function withReleaseNames(event: NewEvent, ended: readonly Release[]): NewEvent {
   if (ended.length === 0) return event;
   const releases = ended.map(({ stack, number }) => `${stack}/${number}`).join();
-  const texts = [...groupBy(ended, ({ stack }) => stack)].map(
+  const texts = [...Map.groupBy(ended, ({ stack }) => stack)].map(
     ([stack, some]) =>
       `release${some.length > 1 ? "s" : ""} ${some.map(({ number }) => number).join(", ")} of ${stack}`,
   );

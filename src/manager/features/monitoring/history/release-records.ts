@@ -1,7 +1,6 @@
 /** Stores the releases of stacks, a record for each. */
 import type { Service } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import { Release, type ReleasedService } from "../../../../api/generated/tswarm/v1/releases.js";
-import { groupBy } from "../../../../async/get-or-add.js";
 import { PRE_START_OF_LABEL } from "../../../../model/hooks/pre-start.js";
 import { STACK_LABEL } from "../../../../model/labels/stack-labels.js";
 import { keptReleases } from "../../../../model/stacks/releases.js";
@@ -25,7 +24,7 @@ export function releasesOf(read: StoreReader, stack: string): readonly Release[]
 
 export function allKeptReleases(read: StoreReader): readonly Release[] {
   const all = RELEASES.all(read).toSorted((a, b) => a.number - b.number);
-  return [...groupBy(all, ({ stack }) => stack).values()].flatMap(keptReleases);
+  return [...Map.groupBy(all, ({ stack }) => stack).values()].flatMap(keptReleases);
 }
 
 export function removeReleases(tx: RecordWriter, releases: readonly Release[]): void {

@@ -1,7 +1,6 @@
 /** Builds the messages of the queues, and writes them as text. This module is pure. */
 import type { NotificationTarget } from "../../../../api/generated/tswarm/v1/notifications.js";
 import { humanDuration, utcText } from "../../../../api/time.js";
-import { groupBy } from "../../../../async/get-or-add.js";
 import type { WordedProblem } from "../../../../diagnosis/problem.js";
 import { counted } from "../../../../model/text/format.js";
 import { messageParts } from "../../../../model/text/message-parts.js";
@@ -60,7 +59,7 @@ export function messageOf(
     return { status, ids: [...sentIds], kind, severity, subject, summary, cause, command, since };
   };
   const firing = (conditions: readonly Condition[]): Entry[] =>
-    [...groupBy(conditions.filter(isWanted), ({ problem }) => problem)].map(([problem, group]) =>
+    [...Map.groupBy(conditions.filter(isWanted), ({ problem }) => problem)].map(([problem, group]) =>
       entry(
         "firing",
         group.map(({ id }) => id),

@@ -1,5 +1,4 @@
 /** Decides which problems have lasted long enough to be sent, and which have ended. This module is pure. */
-import { groupBy } from "../../../../async/get-or-add.js";
 import type { ProblemEnding } from "../../../../diagnosis/notifying/endings.js";
 import type { Subject, WordedProblem } from "../../../../diagnosis/problem.js";
 
@@ -159,7 +158,7 @@ function dueRepeats(
 
 /** Keeps an upgrade from sending a problem again. @returns the same array if no alert has a former id */
 function underPresentIds(alerts: readonly Alert[], conditions: readonly Condition[]): readonly Alert[] {
-  const byFormerId = groupBy(conditions, ({ formerId }) => formerId);
+  const byFormerId = Map.groupBy(conditions, ({ formerId }) => formerId);
   if (!alerts.some(({ id }) => byFormerId.has(id))) return alerts;
   return alerts.flatMap(
     (alert) =>

@@ -2,7 +2,6 @@
 import type { NotificationTarget } from "../../../../api/generated/tswarm/v1/notifications.js";
 import type { Release } from "../../../../api/generated/tswarm/v1/releases.js";
 import { compareTimes, timestampMs } from "../../../../api/time.js";
-import { groupBy } from "../../../../async/get-or-add.js";
 import { newObjectId } from "../../../../store/object-id.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import type { Feature, LeaderContext } from "../../../feature.js";
@@ -71,7 +70,7 @@ function planAnnouncements(read: StoreReader): { due: readonly Release[]; obsole
     // A failed release succeeds when a deployment without changes finds its services running.
     return release.number === last.number && release.state !== last.state;
   };
-  const stacks = groupBy(releases, ({ stack }) => stack);
+  const stacks = Map.groupBy(releases, ({ stack }) => stack);
   return {
     due: releases
       .filter((release) => newsOf(release) && targets.some((target) => wants(target, release)) && isNews(release))

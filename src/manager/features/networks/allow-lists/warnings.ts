@@ -1,7 +1,6 @@
 /** Finds what a list leaves open or closes, as far as only the leader knows. The module is pure. */
 import type { ServiceSpec } from "../../../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeStatus_State as NodeState } from "../../../../api/generated/docker/swarmkit/v1/types.js";
-import { groupBy } from "../../../../async/get-or-add.js";
 import { hasSameHttpLabels, serviceRouting } from "../../../../model/ingress/http-routes.js";
 import { hasFeature } from "../../../../model/labels/node-labels.js";
 import { rangeAround } from "../../../../model/network/address.js";
@@ -68,7 +67,7 @@ function absentNodes({ spec, stored }: ServiceWrite, read: StoreReader): readonl
 function closingNodes({ spec, stored }: ServiceWrite, read: StoreReader): readonly string[] {
   const ports = newlyListedPorts(stored?.spec, spec);
   const lacking = ports.length > 0 ? read.all("node").filter(lacksLists) : [];
-  const byRemedy = groupBy(lacking, ({ description }) =>
+  const byRemedy = Map.groupBy(lacking, ({ description }) =>
     hasFeature(description, "allow-list-labels")
       ? "to enforce the label, a node needs nf_tables"
       : 'to enforce the label, a node needs tswarm 0.6.0 or later; to upgrade, run "tsctl upgrade"',

@@ -6,7 +6,7 @@ import {
   Deployment_State as State,
 } from "../../../../api/generated/tswarm/v1/deployments.js";
 import { compareTimes, timestampMs } from "../../../../api/time.js";
-import { getOrAdd, groupBy } from "../../../../async/get-or-add.js";
+import { getOrAdd } from "../../../../async/get-or-add.js";
 import { isOver, releaseState } from "../../../../model/stacks/deployments.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import type { Transaction } from "../../../../store/transaction.js";
@@ -97,7 +97,7 @@ export function expiredRecords(
 ): readonly string[] {
   const all = deploymentsOf(read);
   const stacks = new Set(all.length > 0 ? read.all("service").map(stackOf) : []);
-  const expired = [...groupBy(all.filter(isOver), ({ stack }) => stack)].flatMap(([stack, ended]) => {
+  const expired = [...Map.groupBy(all.filter(isOver), ({ stack }) => stack)].flatMap(([stack, ended]) => {
     const last = stacks.has(stack) && ended.findLast((one) => one.changes.length > 0 || one.state === State.SUCCEEDED);
     return ended.filter(
       (one, at) => one !== last && (at < ended.length - KEPT || timestampMs(one.endTime) + KEPT_MS < nowMs),

@@ -9,7 +9,6 @@ import {
 } from "../../../../api/generated/tswarm/v1/deployments.js";
 import type { Release } from "../../../../api/generated/tswarm/v1/releases.js";
 import { compareTimes } from "../../../../api/time.js";
-import { groupBy } from "../../../../async/get-or-add.js";
 import { isOver } from "../../../../model/stacks/deployments.js";
 import { isStopped } from "../../../../model/stacks/handover-stop.js";
 import { stateOf } from "../../../../model/task-states.js";
@@ -29,9 +28,9 @@ export function stackStatuses(read: StoreReader, only: string, nowMs: number): r
   const all = RELEASES.all(read)
     .filter(({ stack }) => only === "" || stack === only)
     .sort((a, b) => a.number - b.number);
-  const servicesByStack = groupBy(all.length > 0 ? read.all("service") : [], stackOf);
-  const deployments = groupBy(deploymentsOf(read, only), ({ stack }) => stack);
-  return [...groupBy(all, ({ stack }) => stack)].map(([stack, releases]) => {
+  const servicesByStack = Map.groupBy(all.length > 0 ? read.all("service") : [], stackOf);
+  const deployments = Map.groupBy(deploymentsOf(read, only), ({ stack }) => stack);
+  return [...Map.groupBy(all, ({ stack }) => stack)].map(([stack, releases]) => {
     const services = servicesByStack.get(stack) ?? [];
     // A later deployment that changed nothing makes no release, but shows that the stack is as intended.
     const isIntended = deployments

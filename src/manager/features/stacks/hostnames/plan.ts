@@ -2,7 +2,6 @@
 import { createHash } from "node:crypto";
 import type { Node, Task } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../../../api/generated/docker/swarmkit/v1/types.js";
-import { groupBy } from "../../../../async/get-or-add.js";
 import { HOSTNAME_LABEL } from "../../../../model/labels/task-label.js";
 import { networkOfNode } from "../../../../model/network/node-local-networks.js";
 import { engineHostname, keepsHostname, keptHostname } from "../../../../model/stacks/kept-hostname.js";
@@ -40,7 +39,7 @@ export function nameOf(task: Task): string | undefined {
 /** Gives each open slot the name of its task that has run last. */
 export function observeNames(stored: Names, tasks: readonly Task[]): Names {
   const ran = tasks.filter((task) => isOpen(task) && task.status?.runtimeStatus && nameOf(task));
-  const observed = [...groupBy(ran, slotOf)].map(([slot, own]): SlotName => {
+  const observed = [...Map.groupBy(ran, slotOf)].map(([slot, own]): SlotName => {
     const last = own.find((task) => !hasEnded(task) && isWanted(task));
     return { slot, hostname: nameOf(last ?? own.reduce((a, b) => (changedMs(a) > changedMs(b) ? a : b)))! };
   });

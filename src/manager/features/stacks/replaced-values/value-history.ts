@@ -8,7 +8,6 @@ import {
   type ValueHistory,
   type ValuesOfCheckout,
 } from "../../../../api/generated/tswarm/v1/replaced_values.js";
-import { groupBy } from "../../../../async/get-or-add.js";
 import { isSameValue, placeOf } from "../../../../rollout/plan/service-values.js";
 
 /** How many values of one secret or variable are kept. */
@@ -87,7 +86,7 @@ export function withChange(history: ValueHistory, { before, after, reason }: Val
   if (lost.length + gained.length === 0) return history;
   if (reason === "undo") return withoutUndone(history, lost);
   const lines = linesOf(history.entries);
-  const pending = groupBy(
+  const pending = Map.groupBy(
     history.entries.filter(({ isPending }) => isPending),
     ({ value }) => keyOf(value!),
   );
@@ -149,7 +148,7 @@ function isRunning(value: ProjectValue, running: RunningValues): boolean {
 /** Groups the values that were deployed by what they belong to, the oldest first. */
 function linesOf(entries: readonly Entry[]): Map<string, readonly Entry[]> {
   return new Map(
-    groupBy(
+    Map.groupBy(
       entries.filter(({ isPending }) => !isPending),
       ({ value }) => keyOf(value!),
     ),
@@ -168,7 +167,7 @@ function lineOfOthers(value: ProjectValue, lines: ReadonlyMap<string, readonly E
 
 /** What has had only one value is dropped first, since its service still shows that. */
 function bounded(entries: readonly Entry[]): Entry[] {
-  const lines = [...groupBy(entries, ({ value, isPending }) => `${isPending} ${keyOf(value!)}`).values()];
+  const lines = [...Map.groupBy(entries, ({ value, isPending }) => `${isPending} ${keyOf(value!)}`).values()];
   const kept = new Set(lines.flatMap((line) => line.slice(-KEPT_VALUES)));
   const single = lines.filter((line) => line.length === 1 && line[0]!.value!.kind !== Kind.VARIABLE).flat();
   for (const entry of [...single.filter(({ isPending }) => !isPending), ...entries]) {

@@ -6,7 +6,6 @@ import {
   BackupStatus,
 } from "../../../../api/generated/tswarm/v1/backups.js";
 import { compareTimes, timestampMs, timestampOf } from "../../../../api/time.js";
-import { groupBy } from "../../../../async/get-or-add.js";
 import { hasBackupFailed } from "../../../../model/backups/health.js";
 import { BACKUP_LABEL, NO_SCHEDULE } from "../../../../model/backups/labels.js";
 import type { StoreReader } from "../../../../store/tables.js";
@@ -35,7 +34,7 @@ export function backupOverview(read: StoreReader, now: Clocks): BackupOverview {
   const canBackUp = TARGETS.all(read).some((one) => !one.isReadOnly);
   const inNeed = canBackUp ? volumesInNeed(read) : [];
   const needed = new Set(canBackUp && !isRehearsal(read) ? ["", ...inNeed] : []);
-  const statuses = [...groupBy(found, ({ volume }) => volume)].flatMap(([volume, own]) =>
+  const statuses = [...Map.groupBy(found, ({ volume }) => volume)].flatMap(([volume, own]) =>
     withAges(own, needed.has(volume), now.hostMs),
   );
   const known = new Set(
