@@ -47,8 +47,12 @@ function outcomes(site: Site, calls: readonly Call[], ...rest: [string?, number?
   return Promise.all(calls.map((call) => site.ask(call, ...rest))).then((all) => [...new Set(all)].sort());
 }
 
+/** A flush in the middle of a pass lets that pass restore the rules, and only the next one the guards of the ports. */
 async function untilRestored({ first }: Site): Promise<void> {
-  await until("the rules are back", () => nft(first.host.namespace, "list tables").includes("ip6 tswarm\n"));
+  await until("the rules are back", () => {
+    const tables = nft(first.host.namespace, "list tables");
+    return tables.includes("ip6 tswarm\n") && tables.includes("netdev tswarm-sources\n");
+  });
 }
 
 kernelTest.serial("nothing forbidden passes during changes, restarts and flushes", NEEDS, (t) =>
