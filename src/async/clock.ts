@@ -1,5 +1,5 @@
 /** The time and the timers of a process. Parts are given a clock, so that tests and simulations can control both. */
-import { after, pause } from "./timeout.js";
+import { after, pause, setTimer } from "./timeout.js";
 
 export interface Clock {
   /** Returns the wall time in milliseconds since 1970, for people and other nodes. Somebody may set it back or ahead. */
@@ -24,7 +24,7 @@ export const monotonicClock: Clock = { ...systemClock, now: systemClock.steady }
 export const backgroundClock: TimerClock = {
   now: systemClock.now,
   after(delayMs, action) {
-    const timer = setTimeout(action, delayMs).unref();
+    const timer = setTimer(action, delayMs).unref();
     return () => clearTimeout(timer);
   },
 };

@@ -1,8 +1,13 @@
 /** Promises that wait for a time or for an abort signal. */
 
+/** Sets a timer whose time may have passed already. `setTimeout` would print a warning about a negative delay. */
+export function setTimer(action: () => void, delayMs: number): NodeJS.Timeout {
+  return setTimeout(action, Math.max(0, delayMs));
+}
+
 /** Calls `action` once, `delayMs` from now. @returns a function that cancels the call */
 export function after(delayMs: number, action: () => void): () => void {
-  const timer = setTimeout(action, delayMs);
+  const timer = setTimer(action, delayMs);
   return () => clearTimeout(timer);
 }
 
@@ -37,7 +42,7 @@ export class Timeout {
 
   constructor(durationMs: number) {
     this.expired = new Promise((resolve) => {
-      this.#timer = setTimeout(resolve, durationMs);
+      this.#timer = setTimer(resolve, durationMs);
     });
   }
 

@@ -1,4 +1,5 @@
 /** Lets a loop that ends with a signal wait for events. The wait never rejects. */
+import { setTimer } from "./timeout.js";
 
 /** Counts events, so that a loop misses none that happens while it is busy, and handles many of them as one. */
 export class Wakeup {
@@ -24,7 +25,7 @@ export class Wakeup {
         this.#waiting.delete(resume);
         resolve();
       };
-      const timer = timeoutMs === undefined ? undefined : setTimeout(resume, timeoutMs);
+      const timer = timeoutMs === undefined ? undefined : setTimer(resume, timeoutMs);
       signal.addEventListener("abort", resume);
       this.#waiting.add(resume);
     });

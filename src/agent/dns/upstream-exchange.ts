@@ -8,6 +8,7 @@ import dgram from "node:dgram";
 import { closeSync, openSync } from "node:fs";
 import net from "node:net";
 import { connectTcp, openUdpSocket } from "../../../netns/index.js";
+import { setTimer } from "../../async/timeout.js";
 import type { Query } from "./query.js";
 import { seenFromHost, type Upstream } from "./resolv-conf.js";
 import type { DnsTransport } from "./resolver.js";
@@ -73,7 +74,7 @@ function overUdp(socket: dgram.Socket, message: Buffer, server: Upstream, timeou
       socket.close();
       settle(result);
     };
-    const timer = setTimeout(() => end(timedOut(server, timeoutMs)), timeoutMs);
+    const timer = setTimer(() => end(timedOut(server, timeoutMs)), timeoutMs);
     socket.on("error", (error) => end(unreachable(server, error)));
     // A message that does not match the query may be forged, so the right answer may still come.
     socket.on("message", (bytes) => {
@@ -96,7 +97,7 @@ function overTcp(message: Buffer, server: Upstream, timeoutMs: number, accept: A
       socket.destroy();
       settle(result);
     };
-    const timer = setTimeout(() => end(timedOut(server, timeoutMs)), timeoutMs);
+    const timer = setTimer(() => end(timedOut(server, timeoutMs)), timeoutMs);
     socket.on("error", (error) => end(unreachable(server, error)));
     socket.on("close", () => end(unreachable(server, new Error("connection closed before a response arrived"))));
     socket.on("connect", () => socket.write(frame(message)));

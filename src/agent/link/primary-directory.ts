@@ -2,8 +2,10 @@
  * A directory's rows, with those primaries taken out of rotation that others have replaced. This node decides that alone, because the node of such a
  * primary may be unable to say anything.
  */
+
 import { EndpointState, type PrimaryClaim, RotationRole, type RowUpdate } from "../../api/generated/tswarm/v1/link.js";
 import { getOrAdd } from "../../async/get-or-add.js";
+import { setTimer } from "../../async/timeout.js";
 import { newestClaim } from "../../model/readiness/primary-claims.js";
 import { highestTerm } from "../../model/readiness/rotation.js";
 import type { Endpoint, EndpointDirectory } from "../cluster-view.js";
@@ -94,7 +96,7 @@ export class PrimaryDirectory {
     this.#judgedMs = nowMs;
     clearTimeout(this.#timer);
     const coming = [...endsMs.values()].filter((endMs) => endMs > nowMs);
-    if (coming.length > 0) this.#timer = setTimeout(() => this.#judge(), Math.min(...coming) - nowMs);
+    if (coming.length > 0) this.#timer = setTimer(() => this.#judge(), Math.min(...coming) - nowMs);
     this.rows.reconsiderRows([...this.#rotated.values()]);
   }
 

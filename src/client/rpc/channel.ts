@@ -8,6 +8,7 @@ import { createConnection } from "node:net";
 import type { Duplex } from "node:stream";
 import { type ConnectionOptions, connect as connectTls } from "node:tls";
 import { refusalIn } from "../../api/call-refusal.js";
+import { setTimer } from "../../async/timeout.js";
 import { AUTHOR_KEY } from "../../model/history/author.js";
 import { Status } from "../../operations/rpc-status.js";
 import { noteStreamed } from "../../rpc/heap-headroom.js";
@@ -278,7 +279,7 @@ function openSession(socket: Duplex, tls: TlsSettings, timeoutMs: number): Promi
       socket.destroy();
       reject(error);
     };
-    const timer = setTimeout(() => fail(new ConnectError("ETIMEDOUT", "no answer", stage)), timeoutMs);
+    const timer = setTimer(() => fail(new ConnectError("ETIMEDOUT", "no answer", stage)), timeoutMs);
     let stage: ConnectError["stage"] = "connect";
     socket.once("connect", () => {
       stage = "tls";
@@ -344,7 +345,7 @@ function answerOf(stream: ClientHttp2Stream, timeoutMs: number): Promise<UnaryRe
       reject(new CallFailure(code, details, serverTime(head), refusalIn(trailers)));
       release(stream);
     };
-    const timer = setTimeout(() => fail(Status.DEADLINE_EXCEEDED, "timed out waiting for a response"), timeoutMs);
+    const timer = setTimer(() => fail(Status.DEADLINE_EXCEEDED, "timed out waiting for a response"), timeoutMs);
     stream.on("response", (headers) => {
       head = headers;
       if (headers["grpc-status"] !== undefined) trailers = headers;

@@ -229,20 +229,15 @@ function headOf({ statusCode, statusMessage }: IncomingMessage, headers: readonl
   return [`HTTP/1.1 ${statusCode} ${statusMessage}`, ...lines, "", ""].join("\r\n");
 }
 
-/**
- * Reads the body of an upgrade request, and leaves what follows it in the connection. Node 26 parses such a body like any other; in earlier versions it is
- * the beginning of the connection's data.
- * @throws ApiError
- */
+/** Reads the body of an upgrade request, and leaves what follows it in the connection. @throws ApiError */
 async function readUpgradeBody(request: IncomingMessage, client: Duplex, head: Buffer, bytes: number): Promise<Buffer> {
   if (head.length > 0) client.unshift(head);
-  const source = request.complete && request.readableLength === 0 ? client : request;
   const endMs = performance.now() + UPGRADE_TIMEOUT_MS;
   while (bytes > 0) {
-    const body = source.read(bytes) as Buffer | null;
+    const body = request.read(bytes) as Buffer | null;
     if (body?.length === bytes) return body;
-    if (body) source.unshift(body);
-    if (source.readableEnded || client.destroyed || performance.now() > endMs) {
+    if (body) request.unshift(body);
+    if (request.readableEnded || client.destroyed || performance.now() > endMs) {
       throw new ApiError(400, "the request body is shorter than its Content-Length");
     }
     await wait(1);

@@ -1,8 +1,10 @@
 /** Yields the cluster's events: the kept ones from the history, and the new ones from the history and the watch together. */
+
 import { setTimeout as pause } from "node:timers/promises";
 import type { Timestamp } from "../../api/generated/google/protobuf/timestamp.js";
 import type { HistoryEventsRequest } from "../../api/generated/tswarm/v1/history.js";
 import { timestampMs } from "../../api/time.js";
+import { setTimer } from "../../async/timeout.js";
 import type { Connection } from "../connection.js";
 import { ClientError } from "../failure.js";
 import { clusterEventOf } from "../history/describe.js";
@@ -157,7 +159,7 @@ class LiveEvents {
     let timer: NodeJS.Timeout | undefined;
     await new Promise<void>((resolve) => {
       this.#wake = resolve;
-      timer = setTimeout(resolve, Math.min(ms, MAX_SLEEP_MS));
+      timer = setTimer(resolve, Math.min(ms, MAX_SLEEP_MS));
     });
     clearTimeout(timer);
   }

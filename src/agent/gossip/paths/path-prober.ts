@@ -1,6 +1,8 @@
 /** Probes the tunnels to the other nodes: the timer and the sockets around {@link PathMonitor}. */
+
 import { randomInt } from "node:crypto";
 import { PathKind } from "../../../api/generated/tswarm/v1/link.js";
+import { setTimer } from "../../../async/timeout.js";
 import type { Log } from "../../../log/log.js";
 import { PathMonitor, ROUND_MS } from "./path-monitor.js";
 import type { Path } from "./paths.js";
@@ -58,7 +60,7 @@ export class PathProber {
   /** Must be called when the paths may have changed. */
   rowsChanged(): void {
     this.#isStale = true;
-    if (this.#isRunning) this.#timer ??= setTimeout(() => this.#step(), ROUND_MS);
+    if (this.#isRunning) this.#timer ??= setTimer(() => this.#step(), ROUND_MS);
   }
 
   #step(): void {
@@ -70,7 +72,7 @@ export class PathProber {
     for (const probe of probes) this.#sockets.send(probe);
     const { peers, hasBroken } = this.monitor;
     if (peers === 0) this.#sockets.close();
-    this.#timer = peers === 0 ? undefined : setTimeout(() => this.#step(), Math.ceil(nextMs - nowMs) + 1);
+    this.#timer = peers === 0 ? undefined : setTimer(() => this.#step(), Math.ceil(nextMs - nowMs) + 1);
     const changed = [...dropped, ...broken, ...restored];
     if (changed.length > 0) onChange(new Set(changed.map(({ nodeId }) => nodeId)));
     for (const path of broken) {

@@ -1,6 +1,8 @@
 /** Tells the other nodes of each network when a task of this node has changed its state there. */
+
 import { GossipMessage, type StatesReceipt } from "../../../api/generated/tswarm/v1/gossip.js";
 import { EndpointKind, EndpointState, type RowUpdate } from "../../../api/generated/tswarm/v1/link.js";
+import { setTimer } from "../../../async/timeout.js";
 import type { NodeCertificate } from "../../../security/node-certificate/node-certificate.js";
 import type { Endpoint } from "../../cluster-view.js";
 import type { GossipGroup } from "../group.js";
@@ -110,6 +112,6 @@ export class StateSender {
     const nowMs = performance.now();
     const { deliveries, nextMs } = this.#outbox.take(nowMs);
     for (const { address, payload } of deliveries) this.#options.group.send(address, payload);
-    if (nextMs !== undefined) this.#sendTimer = setTimeout(() => this.#send(), nextMs - nowMs);
+    if (nextMs !== undefined) this.#sendTimer = setTimer(() => this.#send(), nextMs - nowMs);
   }
 }

@@ -79,8 +79,12 @@ export class EngineProxy {
       const far = connect(engine);
       const headers = incoming.rawHeaders.flatMap((name, at, all) => (at % 2 === 0 ? [`${name}: ${all[at + 1]}`] : []));
       far.write(`${[`POST ${this.#path(incoming)} HTTP/1.1`, ...headers].join("\r\n")}\r\n\r\n`);
-      far.write(head);
-      near.pipe(far).pipe(near);
+      // The request's body comes before what is left on the connection.
+      incoming.pipe(far, { end: false });
+      incoming.once("end", () => {
+        far.write(head);
+        near.pipe(far).pipe(near);
+      });
       for (const [socket, other] of [[near, far] as const, [far, near] as const]) {
         socket.on("error", () => {});
         socket.once("close", () => other.destroy());
