@@ -42,7 +42,9 @@ export function checkUnchanged(before: Service, present: Service, spec?: Service
 }
 
 export function removedError(name: string): ClientError {
-  return new ClientError(`the service ${name} was removed before its tasks were ready`);
+  return new ClientError(
+    `another command has removed the service ${name} in the meantime; deploy again if you still need that service`,
+  );
 }
 
 /**

@@ -6,7 +6,12 @@ import { ClientError } from "../operations/failure.js";
 import type { RolloutPlan } from "./steps.js";
 
 export function migrationText(service: string): string {
-  return `the new version of service ${service} may be migrating its data, and a rollback would interrupt that; a migration is suspected until the new version has answered successfully`;
+  return `the new version of service ${service} may be migrating its data, and a rollback would interrupt that; this is only a precaution, taken when a new version runs but has not yet answered successfully`;
+}
+
+/** Says why the undo gives up, and what to check before a rollback by hand. */
+export function migrationRefusal(service: string): string {
+  return `${migrationText(service)}; to rule out a migration first, run "tsctl service logs ${service}"`;
 }
 
 export class MigrationWait {
@@ -21,6 +26,6 @@ export class MigrationWait {
   holds(name: string, view: ServiceView | undefined, nowMs: number): boolean {
     if (!view || !this.#spares?.(view.tasks)) return false;
     if (nowMs - getOrAdd(this.#sinceMs, name, () => nowMs) < progressDeadlineMs(view.service)) return true;
-    throw new ClientError(migrationText(name));
+    throw new ClientError(migrationRefusal(name));
   }
 }

@@ -12,7 +12,7 @@ import { mayBeLocked, mayBeMigrating, mayRunSchemaMigration } from "../model/upd
 import { writesToVolume } from "../model/volumes/writable-mounts.js";
 import { containerOf } from "../model/workload.js";
 import type { ServiceView } from "../operations/convergence/view.js";
-import { migrationText } from "./migration-wait.js";
+import { migrationRefusal } from "./migration-wait.js";
 import type { StackView } from "./progress/stack-view.js";
 
 /** Returns the test for tasks that an undo must not stop. Whoever asks for the undo accepts more of a risk. */
@@ -34,7 +34,7 @@ export function undoObstacle(
   const hasTimedOut = !failure.service || failure.route || failure.report?.report?.cause?.kind === "deadline";
   const suspected = changes.filter(({ name }) => hasTimedOut && (failure.service || name) === name);
   const migrating = suspected.find(({ id }) => sparedBy(plan)(view.services.get(id)?.tasks ?? []));
-  return migrating && migrationText(migrating.name);
+  return migrating && migrationRefusal(migrating.name);
 }
 
 /**

@@ -166,7 +166,7 @@ function keptServices(
       return [
         [
           name,
-          `service ${name} is not removed by the rollback, because a route would lose its access protection without that service`,
+          `the new service ${name} is kept, because its access rules also protect a route of another service; if you remove ${name}, that route loses this protection`,
         ],
       ];
     return sparedBy(failed)(view.services.get(id)?.tasks ?? []) ? [[name, migrationText(name)]] : [];

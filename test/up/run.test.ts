@@ -102,7 +102,7 @@ test("a dependency that fails keeps the command from running, and the next run t
   t.deepEqual([status, ran], [1, []]);
   t.regex(
     oneLine(stderr),
-    /shop_seed.*; your command was not run; to run the command without waiting for shop_seed, add --no-deps\n$/,
+    /shop_seed.*; your command was not run, because service web depends on shop_seed; to run the command without waiting for shop_seed, add --no-deps\n$/,
   );
   outcomes.shop_seed = TaskState.COMPLETE;
   await inProject("run web setup");

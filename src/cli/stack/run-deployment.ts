@@ -179,7 +179,7 @@ async function failureOf(
     cause.task && unlessFailed(listTasks(connection, { idPrefixes: [cause.task.id] })),
   ]);
   const notes = [
-    failure!.isOld ? `service ${failure!.service} was already not running before this deployment` : "",
+    failure!.isOld ? `service ${failure!.service} was down before this deployment too` : "",
     state === State.INTERRUPTED ? "stopped waiting for the rollback" : "",
     state === State.SUPERSEDED ? supersededText(deployment) : "",
     stopped,

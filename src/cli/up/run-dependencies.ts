@@ -60,7 +60,7 @@ export async function startDependencies(
     if (!(error instanceof RolloutError)) throw error;
     const reason = await explainFailure(invocation, connection, failureOf(error));
     throw new CommandError(
-      `${reason}; your command was not run; to run the command without waiting for ${error.service}, add --no-deps`,
+      `${reason}; your command was not run, because service ${key} depends on ${error.service}; to run the command without waiting for ${error.service}, add --no-deps`,
     );
   }
   return outcome;

@@ -98,7 +98,7 @@ export function causeClauses(cause: UpdateCause, findTask: FindTask, quote: Quot
     case "step-removed":
       return [`${step} did not finish, because its job was removed`];
     case "steps-not-passed":
-      return ["this version has never passed its pre-start steps"];
+      return ["the earlier version cannot be started, because its pre-start steps have never succeeded"];
     default:
       return [`the leader has ended the update ${quote(cause.quote)}`];
   }
@@ -127,19 +127,21 @@ function blockerClauses(blocker: Blocker, findTask: FindTask, quote: Quote): rea
   }
 }
 
-/** Ends the note on a label that a rollback keeps. tsctl places that note by these words. */
-export const KEEPS_RESTRICTION = "of the failed update, because going back would allow more access";
+/** Begins the clause on a service whose own rollback outlasts the deployment. An undo of the stack makes it obsolete. */
+export const SLOW_ROLLBACK = "the service's automatic rollback has not finished";
 
 /** Says what the rollback of a service keeps or loses, or why there is none; undefined for a plain rollback. */
 export function rollbackNote(name: string, { kept, ...others }: RollbackNotes): string | undefined {
-  const ofKept = kept && `service ${name} keeps the stricter ${kept} ${KEEPS_RESTRICTION}`;
+  const ofKept =
+    kept &&
+    `as an exception, the rollback leaves the ${kept} of service ${name} unchanged, because the earlier setting would allow more access`;
   return [ofKept, notesAbout(`service ${name}`, others)].filter(Boolean).join("; ") || undefined;
 }
 
 export function failedTaskText(task: ShownTask | undefined): string {
   // A task without an error has only the message of its status as a reason.
   const [, why] = /^not restarted: (.*)$/s.exec(task?.reason ?? "") ?? [];
-  if (why) return `${taskText(task)} ended without an error message, and is not restarted, because ${why}`;
+  if (why) return `${taskText(task)} failed without giving a reason, and is not restarted, because ${why}`;
   if (/^(?:failed|started)$/i.test(task?.reason ?? "")) return `${taskText(task)} failed without an error message`;
   return `${taskText(task)} ${task?.reason ? `failed: ${errorText(task.reason)}` : "failed or exited early"}`;
 }

@@ -43,8 +43,10 @@ function reasonOf(tasks: readonly Task[]): string | undefined {
   const [newest] = tasks;
   const { state = TaskState.NEW, message = "", err = "" } = newest?.status ?? {};
   if (!newest) return undefined;
-  if (whyNotRestarted(newest) !== undefined)
-    return `task ${taskName(newest)} ended (${err || "no error message"}) and is ${message}`;
+  if (whyNotRestarted(newest) !== undefined) {
+    const how = err || (state === TaskState.COMPLETE ? "exit status 0" : "no error message");
+    return `task ${taskName(newest)} ended (${how}) and is ${message}`;
+  }
   // A task of a job is meant to complete.
   if (state === TaskState.COMPLETE && newest.desiredState > TaskState.COMPLETE && !newest.jobIteration) {
     return `task ${taskName(newest)} has completed and is not restarted; use mode replicated-job for tasks that run to completion`;

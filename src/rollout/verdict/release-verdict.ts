@@ -5,6 +5,7 @@
 import { UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Baseline, StackChange } from "../../api/generated/tswarm/v1/deployments.js";
 import { CHECK_TIMEOUT_MS } from "../../model/ingress/check-results.js";
+import { SLOW_ROLLBACK } from "../../model/status/update-wording.js";
 import { serviceName } from "../../operations/objects.js";
 import type { StackView } from "../progress/stack-view.js";
 import {
@@ -76,7 +77,7 @@ export class ReleaseVerdict {
     if (state === UpdateState.UPDATING && !this.#hasFailedUpdate && this.#written.includes(present!.id))
       return { steps: [{ kind: "fail-update", present: present!, cause: verdict!.updateCause }] };
     if (state !== UpdateState.ROLLBACK_STARTED || this.#plan.origin?.restores) throw this.#failure;
-    const timeoutText = (time: string): string => `${message}; its rollback has not finished within ${time}`;
+    const timeoutText = (time: string): string => `${message}; ${SLOW_ROLLBACK} within ${time}`;
     return { steps: [], notes: [`rolling back the service ${name}`], timeoutText };
   }
 

@@ -13,7 +13,7 @@ interface Claim {
 const WRITE = /^service \S+ (created|updated)/m;
 const NO_RELEASE = /version that belongs to no release/;
 const RELEASE_LINE =
-  /^ +(?:(?:All|Apart from that, all) services(?: still)?|The services? (.+?)) (?:runs?|(?:is|are) left at the failed|has the settings of) (.*\brelease.*)\.$/;
+  /^ +(?:All (?:remaining )?services(?: still)?|The services? (.+?)) (?:runs?|(?:is|are) left at the failed|is set to|keeps its previous settings,) (.*\brelease.*)\.$/;
 
 export const reportRule: RuleMaker = (journal, broken) => {
   const { inspector, running } = journal;

@@ -12,7 +12,7 @@ import {
 } from "../../../model/status/update-report.js";
 import { causeClauses, type FindTask, withArticle } from "../../../model/status/update-wording.js";
 import { asSentence, clausesOf } from "../../../model/text/message-parts.js";
-import { COMPLETED_TASK } from "../../../model/updates/awaited-checks.js";
+import { COMPLETED_TASK, NO_PASSING_TASK } from "../../../model/updates/awaited-checks.js";
 
 /** The number of log lines shown for a failed task: enough for its last error, without burying the message. */
 export const SHOWN_LOG_LINES = 10;
@@ -30,7 +30,10 @@ export function failureHeadline(failure: UpdateFailure): string {
 export function shownFailure(message: string): string {
   const failure = readUpdateFailure({ message, report: undefined });
   if (failure.kind === "other") return message;
-  return [failureHeadline(failure), ...reportClauses(failure.report, () => undefined).map(withArticle)].join("; ");
+  const clauses = reportClauses(failure.report, () => undefined).map(withArticle);
+  const isStuck = failure.report?.cause?.kind === "steps-not-passed";
+  const hints = isStuck ? [`to see the state of the service, run "tsctl why ${failure.service}"`] : [];
+  return [failureHeadline(failure), ...clauses, ...hints].join("; ");
 }
 
 /** Divides the leader's sentence about a service that cannot start into clauses. Any other message stays as it is. */
@@ -38,20 +41,32 @@ export function shownStartFailure(message: string): string {
   return message
     .replace(/^(service \S+ failed to start): /, "$1; ")
     .replace(/\b(task (\S+) failed \d+ times): (?:\2: )?/, "$1; the last error was: ")
-    .replace(/\b(task \S+ ended) \((?:task: )?(.*)\) and is not restarted: /, (_, ended: string, error: string) => {
-      const how = /^no (?:reason|error message)$/.test(error) ? "without an error message" : `with an error: ${error}`;
-      return `${ended} ${how}; the task is not restarted, because `;
-    });
+    .replace(
+      /\b(task \S+) ended \((?:task: )?(.*)\) and is not restarted: /,
+      (_, task: string, error: string) => `${task} ${endText(error)}; the task is not restarted, because `,
+    );
+}
+
+function endText(error: string): string {
+  if (error === "exit status 0") return "exited with status 0, but was expected to keep running";
+  if (error === "no error message") return "failed without giving a reason";
+  // COMPAT(0.6.0): its leader says this of a task that has completed, too.
+  return error === "no reason" ? "ended for an unknown reason" : `ended with an error: ${error}`;
 }
 
 /** Says why an update has failed, and what keeps it from being rolled back. */
 export function reportClauses(report: UpdateReport | undefined, findTask: FindTask): readonly string[] {
   if (!report) return [];
   if (report.kind === "other") return clausesOf(report.quote);
-  const notes = notesText(report).replace(
-    `the previous version's ${COMPLETED_TASK}`,
-    "a rollback would run the previous version's completed task a second time",
-  );
+  const notes = notesText(report)
+    .replace(
+      `the previous version's ${COMPLETED_TASK}`,
+      "a rollback would run the previous version's completed task a second time",
+    )
+    .replace(
+      `the previous version's ${NO_PASSING_TASK}`,
+      "a rollback would interrupt the new version, which may be migrating its data; this is only a precaution, taken when the new version runs but no task, old or new, answers successfully",
+    );
   return [...(report.cause ? causeClauses(report.cause, findTask) : []), ...clausesOf(notes)];
 }
 

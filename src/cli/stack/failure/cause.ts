@@ -7,6 +7,7 @@ import {
   errorText,
   type FindTask,
   failedTaskText,
+  SLOW_ROLLBACK,
   withArticle,
 } from "../../../model/status/update-wording.js";
 import { clausesOf } from "../../../model/text/message-parts.js";
@@ -74,7 +75,9 @@ export function causeClausesOf({ failure, task, place }: FailureCause, isUndone 
     const subject = `service ${ofUpdate.service} is not rolled back automatically`;
     return [headline, ...clauses.map((one) => one.replace(/^it is not rolled back(?: automatically)?/, subject))];
   }
-  const clauses = clausesOf(shownStartFailure(shownFailure(failure.message))).map(errorText);
+  const clauses = clausesOf(shownStartFailure(shownFailure(failure.message)))
+    .filter((one) => !(isUndone && one.startsWith(SLOW_ROLLBACK)))
+    .map(errorText);
   return !task || task.reason === "" || failure.message.includes(task.name)
     ? clauses
     : [...clauses, failedTaskText(shown)];

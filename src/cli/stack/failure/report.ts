@@ -3,11 +3,12 @@ import { type Deployment, Deployment_State as State } from "../../../api/generat
 import type { ListReleasesResponse, RunningReleases_Entry } from "../../../api/generated/tswarm/v1/releases.js";
 import { FORBIDDEN } from "../../../model/ingress/check-results.js";
 import { routeLabel } from "../../../model/ingress/http-routes.js";
-import { lastWorking } from "../../../model/stacks/releases.js";
-import { NO_CONNECTIONS } from "../../../model/status/update-report.js";
-import { KEEPS_RESTRICTION, withArticle } from "../../../model/status/update-wording.js";
+import { hasConverged, lastWorking } from "../../../model/stacks/releases.js";
+import { NO_CONNECTIONS, readUpdateFailure } from "../../../model/status/update-report.js";
+import { withArticle } from "../../../model/status/update-wording.js";
 import { firstFew } from "../../../model/text/format.js";
 import { clausesOf, type Hint, hintOf, isAdvice } from "../../../model/text/message-parts.js";
+import { COMPLETED_TASK } from "../../../model/updates/awaited-checks.js";
 import { MIGRATIONS_STAY } from "../../../rollout/undo-notes.js";
 import { DetailedError } from "../../failure.js";
 import { failureSentence, logLines, shownFailure } from "../../service/progress/failure-text.js";
@@ -28,20 +29,24 @@ export interface FailedDeployment {
 
 export function failureError(failed: FailedDeployment): DetailedError {
   const { deployment, cause, notes } = failed;
-  const { state, release, undoNotes } = deployment;
+  const { state, release, restores, undoNotes } = deployment;
   const isUndone = state === State.ROLLED_BACK;
   const causes = causeLines(deployment, cause);
-  const outcome = [undoFailureText(deployment), ...(isUndone ? undoNotes : []), ...notes].flatMap(clausesOf);
+  const outcome = [undoFailureText(deployment), ...notes].flatMap(clausesOf);
+  const ofUndo = isUndone ? undoNotes.flatMap(clausesOf) : [];
   const factsOf = (clauses: readonly string[]): string[] =>
     clauses.filter((one) => !isAdvice(one)).map(failureSentence);
-  const advice = [...causes, ...outcome].filter(isAdvice);
-  const restrictions = outcome.filter((one) => one.includes(KEEPS_RESTRICTION));
+  const advice = [...causes, ...outcome, ...ofUndo].filter(isAdvice);
   const details = [
     ...factsOf(causes),
     ...logLines(cause.place, cause.log),
-    ...factsOf(outcome.filter((one) => !restrictions.includes(one))),
-    ...factsOf(restrictions),
-    ...stateLines(failed, restrictions.length > 0),
+    ...factsOf(outcome),
+    ...(restores && release ? [`This rollback is recorded as release ${release}, a copy of release ${restores}.`] : []),
+    ...stateLines(failed),
+    ...factsOf(ofUndo),
+    ...(wayBack(failed) && readUpdateFailure(cause.failure).report?.obstacle?.text === COMPLETED_TASK
+      ? ["The rollback command below skips completed migrations, and does not run them again."]
+      : []),
     ...(release === 1 && !isUndone ? ["There is no earlier release to return to."] : []),
     ...advice.filter((one) => !hintOf(one)).map(failureSentence),
   ];
@@ -80,7 +85,8 @@ function undoFailureText(deployment: Deployment): string {
 }
 
 /** The leader's message describes the update at the time of its failure, which is over after an undo. */
-function causeLines({ state }: Deployment, cause: FailureCause): readonly string[] {
+function causeLines(deployment: Deployment, cause: FailureCause): readonly string[] {
+  const what = deployment.restores ? "rollback" : "deployment";
   const { failure, task, place } = cause;
   const { route } = failure;
   if (route && task) {
@@ -93,7 +99,10 @@ function causeLines({ state }: Deployment, cause: FailureCause): readonly string
             `the routed port is the one to which the proxy sends requests, and the label ${routeLabel(name, "port")} sets it`,
           ]
         : []),
-      ...(route.wasBroken ? ["this route did not work before the release either, so the cause may be older"] : []),
+      ...(route.wasBroken ? [`this route was already failing before this ${what}`] : []),
+      ...(changedServices(deployment).includes(failure.service)
+        ? []
+        : [`this ${what} did not change the service ${failure.service}, but checks all routes of the stack`]),
       ...(isLostPage
         ? [
             `if that answer to the route check is intended, set the label ${routeLabel(name, "check")} to another path, or to none`,
@@ -101,39 +110,60 @@ function causeLines({ state }: Deployment, cause: FailureCause): readonly string
         : []),
     ];
   }
-  return causeClausesOf(cause, state === State.ROLLED_BACK);
+  return causeClausesOf(cause, deployment.state === State.ROLLED_BACK);
 }
 
-/** Says what runs now. @param keepsRestrictions whether the line before these names a label that was not undone */
-function stateLines(failed: FailedDeployment, keepsRestrictions: boolean): readonly string[] {
+/** Names the services that the deployment has created, updated or stopped. */
+function changedServices({ changes }: Deployment): readonly string[] {
+  return changes.filter(({ kind, action }) => kind === "service" && action !== "removed").map(({ name }) => name);
+}
+
+/** Says what runs now. */
+function stateLines(failed: FailedDeployment): readonly string[] {
   const { deployment, cause, releases } = failed;
   if (!releases?.running) return withoutReleases(deployment);
-  const left = isFullyUndone(deployment) ? undefined : { release: deployment.release, service: cause.failure.service };
-  return runningLines(releases.running.entries, left, (version) => {
-    if (!wayBack(failed)?.isRunning)
-      return [`${keepsRestrictions ? "Apart from that, all" : "All"} services run ${version}.`];
+  const { release, state, undoChanges } = deployment;
+  const { entries } = releases.running;
+  const removed = undoChanges
+    .filter(({ kind, action }) => kind === "service" && action === "removed")
+    .map(({ name }) => name);
+  if (entries.length === 0 && state === State.ROLLED_BACK && removed.length > 0)
+    return ["All services of the stack were new, so the rollback has removed them."];
+  const changed = changedServices(deployment);
+  const isAnyGone = changed.some((name) => !removed.includes(name) && !entries.some(({ service }) => service === name));
+  const all = isAnyGone ? "All remaining services" : "All services";
+  const left = isFullyUndone(deployment) ? undefined : { release, service: cause.failure.service, changed };
+  return runningLines(entries, left, (version) => {
+    if (!wayBack(failed)?.isRunning) return [`${all} run ${version}.`];
     return [
-      `All services still run the tasks of ${version}.`,
-      "However, the service definitions that the cluster stores may already be those of the failed release.",
+      `${all} still run ${version}.`,
+      `Until you roll back, a new or restarted task may use the failed ${release ? `release ${release}` : "version"}.`,
     ];
   });
 }
 
 /**
  * Says which release each service runs.
- * @param failed the release that was not rolled back, and the service that has made it fail, which may be empty
+ * @param failed the release that was not rolled back, the service that has made it fail, which may be empty, and the
+ * services that the deployment has changed
  * @param allRun words the case that all services run one version
  */
 export function runningLines(
   entries: readonly RunningReleases_Entry[],
-  failed?: { readonly release: number | undefined; readonly service: string },
+  failed?: { readonly release: number | undefined; readonly service: string; readonly changed?: readonly string[] },
   allRun = (version: string): readonly string[] => [`All services run ${version}.`],
 ): readonly string[] {
-  if (entries.length === 0) return ["The stack has no services."];
+  if (entries.length === 0) return ["No service of the stack is left."];
   const isNew = (number: number): boolean => number > 0 && number === failed?.release;
+  // A release also records the services that its deployment has left as other clients made them.
+  const isUntouched = (service: string, number: number): boolean =>
+    isNew(number) && service !== failed?.service && failed?.changed?.includes(service) === false;
   // A job that has failed, or a server that nobody can reach, does not count as down.
   const isPlain = ({ service, numbers, isDown }: RunningReleases_Entry): boolean =>
-    numbers.length === 1 && !isDown && !(service === failed?.service && isNew(numbers[0]!));
+    numbers.length === 1 &&
+    !isDown &&
+    !(service === failed?.service && isNew(numbers[0]!)) &&
+    !isUntouched(service, numbers[0]!);
   const byRelease = [...Map.groupBy(entries.filter(isPlain), ({ numbers }) => numbers[0]!)].sort(([a], [b]) => a - b);
   const versionText = (number: number): string => `${isNew(number) ? "the new " : ""}${releasesText([number])}`;
   if (byRelease.length === 1 && entries.every(isPlain)) return allRun(versionText(byRelease[0]![0]));
@@ -146,7 +176,9 @@ export function runningLines(
       .filter((one) => !isPlain(one))
       .map(({ service, numbers, isDown }) => {
         const releases = releasesText(numbers);
-        if (isDown) return `The service ${service} has the settings of ${releases}, but no running task.`;
+        if (isDown) return `The service ${service} is set to ${releases}, but is down (no running task).`;
+        if (numbers.length === 1 && isUntouched(service, numbers[0]!))
+          return `The service ${service} keeps its previous settings, which are also recorded in ${releases}.`;
         return `The service ${service} ${numbers.length === 1 ? "is left at the failed" : "runs a mix of"} ${releases}.`;
       }),
   ];
@@ -161,8 +193,11 @@ function releasesText(numbers: readonly number[]): string {
 }
 
 /** COMPAT(0.6.0): its leader does not tell which release a task belongs to. */
-function withoutReleases({ state, stack }: Deployment): readonly string[] {
-  return state === State.ROLLED_BACK ? [] : [`The changes made so far are kept: see "tsctl stack ps ${stack}".`];
+function withoutReleases({ state, stack, failure }: Deployment): readonly string[] {
+  if (state === State.ROLLED_BACK) return [];
+  const isServiceUndone = readUpdateFailure(failure!).kind === "rolled-back";
+  const changes = isServiceUndone ? "Any changes to the other services" : "The changes made so far";
+  return [`${changes} are kept: see "tsctl stack ps ${stack}".`];
 }
 
 /** Returns the release to which the user may roll back, and whether all tasks are those of that release already. */
@@ -177,16 +212,24 @@ function wayBack({ deployment, releases }: FailedDeployment): { release: number;
   return isRunning && hasUndoFailedMidway(deployment) ? undefined : { release, isRunning };
 }
 
+/** Explains a way back that passes over newer releases; empty otherwise. */
+function whyThatRelease({ deployment, releases }: FailedDeployment, release: number): string {
+  if (release >= deployment.release - 1) return "";
+  const hasSucceeded = releases?.releases.some((one) => one.number === release && hasConverged(one));
+  return `, the last that ${hasSucceeded ? "succeeded" : "did not fail"}`;
+}
+
 function hintsOf(failed: FailedDeployment): DetailedError["hints"] {
-  const { deployment, cause, hasTask } = failed;
+  const { deployment, cause, releases, hasTask } = failed;
   const { stack, failure } = deployment;
   const back = wayBack(failed);
+  const isAnyDown = releases?.running?.entries.some(({ isDown }) => isDown) === true;
   const hints: (Hint | false)[] = [
     hasTask && cause.log.length > 0 && ["To see the whole log", `tsctl service logs ${cause.task!.id}`],
     failure!.isOld && ["To try it again", `tsctl service update --force ${failure!.service}`],
-    !isFullyUndone(deployment) && ["To see what is wrong", `tsctl why ${stack}`],
+    (!isFullyUndone(deployment) || isAnyDown) && ["To see what is wrong", `tsctl why ${stack}`],
     back !== undefined && [
-      `To ${back.isRunning ? "reset the service definitions" : "return"} to release ${back.release}`,
+      `To roll back to release ${back.release}${whyThatRelease(failed, back.release)}`,
       `tsctl stack rollback --to ${back.release} ${stack}`,
     ],
   ];
