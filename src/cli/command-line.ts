@@ -122,7 +122,8 @@ async function perform(
       throw (await import("./no-manager.js")).staleError(staleMs, terminal.now(), command.name() === "why");
     return result ?? ExitCode.success;
   } catch (error) {
-    if (error instanceof ClientError) (await import("./several-reasons.js")).reportSeveralReasons(terminal, error);
+    if (error instanceof ClientError)
+      (await import("./several-reasons.js")).reportSeveralReasons(terminal, error, command.name() === "diff");
     if (hasConnected && error instanceof ClientError && !(error instanceof DetailedError)) {
       const { namesIn, withMistakeAdvice } = await import("./mistake-advice.js");
       error.message = await withMistakeAdvice(

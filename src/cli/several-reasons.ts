@@ -6,9 +6,10 @@ import { printMessage } from "./render/message.js";
 import type { Terminal } from "./terminal.js";
 
 /** Prints each reason as a message of its own. @throws CommandError with the closing line, if there are several */
-export function reportSeveralReasons(terminal: Terminal, error: unknown): void {
+export function reportSeveralReasons(terminal: Terminal, error: unknown, isDiff: boolean): void {
   if (!(error instanceof Refusal) || error.reasons.length < 2) return;
   for (const text of error.reasons) printMessage(terminal, withPortAdvice(withPlainWords(text)));
   const advice = error.advice ? `; ${error.advice}` : "";
-  throw new CommandError(`nothing was changed, because of the obstacles above${advice}`);
+  const outcome = isDiff ? "a deployment would be refused" : "nothing was changed";
+  throw new CommandError(`${outcome}, because of the obstacles above${advice}`);
 }

@@ -70,7 +70,7 @@ test("a mistake stores nothing, and its message repeats no value", async (t) => 
     [`set KEY --from-file ${file("empty", "\n")}`]: /no value for KEY/,
     [`set KEY --from-file ${file("binary", Buffer.of(0xff, 0x80, 0x41))}`]: /not text in UTF-8/,
     [`set KEY --from-file ${file("long", "x".repeat(200_000))}`]: /longer than/,
-    [`import ${file("dollar", "KEY=pa$s3cr3t\n")}`]: /single quotes/,
+    [`import ${file("dollar", "KEY=pa$s3cr3t\n")}`]: /dollar:1: KEY cannot be imported.*single quotes/s,
     [`import ${file("comments", "# nothing\n")}`]: /no variable to store/,
     "rm KEY": /no stored variable KEY/,
     "get KEY": /no stored variable KEY/,

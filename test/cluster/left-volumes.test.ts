@@ -69,7 +69,10 @@ test("files that are left behind are named, whatever the program", async (t) => 
     t.deepEqual(left(), ["shop_rows"]);
     tsctl("volume rm shop_rows");
     const failing = { command: ["sh", "-c", "echo row >/mnt/rows; exit 1"] };
-    t.regex(deploy("shop", "old", "tried", "--rollback-on-failure", 1, failing), /volume shop_tried stays on node/);
+    t.regex(
+      deploy("shop", "old", "tried", "--rollback-on-failure", 1, failing),
+      /had mounted volume shop_tried .* files are kept on node/s,
+    );
     tsctl("stack rm shop");
     t.deepEqual(left(), []);
     t.regex(deploy("shop", "new", "rows", "--strict", 1), /no service mounts volume shop_data of this stack any more/);

@@ -226,7 +226,7 @@ test.serial("what has no backup stays down until its loss is accepted, and the c
   const accepted = await tsctl(t, 1, `${words.join(" ")} --accept-loss ${file}`);
   t.regex(accepted, /host3 was removed, but not all.* tsctl up --allow-empty-volumes$/);
   t.false(nodesOf("blog_admin").includes("host1"));
-  t.regex(await tsctl(t, 1, upLine("blog")), /users\.txt was kept in .*--allow-empty-volumes/);
+  t.regex(await tsctl(t, 1, upLine("blog")), /cluster's copy of \S*users\.txt .*--allow-empty-volumes/);
   await tsctl(t, 0, `${upLine("blog")} --allow-empty-volumes`);
   t.is(await inTask(t, "blog_admin", "cat /users.txt"), readFileSync(pathOf("laptop/blog/users.txt"), "utf8").trim());
   t.is(await inTask(t, "blog_pages", "cat /posts/first"), "hello");

@@ -97,7 +97,7 @@ test("a limited certificate changes the images of its stack, and sees and change
 
   t.regex(
     oneLine(await deploy(pipeline, shop("4", "user: root"))),
-    /nothing was changed: service shop_web would change in more than its images: user; this certificate may only/,
+    /nothing was changed: cannot change the setting "user" of service shop_web; this certificate may only/,
   );
   t.regex(
     oneLine(await deploy(pipeline, shop("4").replace("hello", "bye"))),
@@ -105,7 +105,7 @@ test("a limited certificate changes the images of its stack, and sees and change
   );
   t.regex(
     oneLine(await deploy(pipeline, shop("4").replace("image: web:4", "image: db:2"))),
-    /nothing was changed: service shop_web would run db:2, an image of service bank_db, which this certificate does not cover/,
+    /nothing was changed: service shop_web cannot use db:2, because that image belongs to service bank_db; this certificate may only/,
   );
   t.regex(oneLine(await update("--image proxy:2 shop_proxy")), /has access to its host by bind mounts.*\nexit 1$/);
   t.regex(await update("--image web:4 shop_web", "dba.pem"), /exit 1$/);
@@ -116,7 +116,7 @@ test("a limited certificate changes the images of its stack, and sees and change
   // A rollback would undo the administrator's change.
   t.regex(await admin("service update --detach --user nobody shop_web"), /exit 0$/);
   await until("the follower has it", async () => /nobody/.test(await pipeline("service inspect shop_web")));
-  t.regex(await pipeline("service rollback --detach shop_web"), /would change in more than its images: user/);
+  t.regex(await pipeline("service rollback --detach shop_web"), /cannot change the setting "user" of service shop_web/);
   t.regex(await admin("service scale --detach shop_web=1"), /exit 0$/);
   await until("the follower has the task", async () => /shop_web\.1/.test(await pipeline("service ps shop_web")));
 

@@ -85,7 +85,8 @@ for (const [keys, what, effect] of [
     const count = (text: string) => text.split(warning).length - 1;
     await tsctl(await deploy(stack(keys)));
     const { spec } = service("app");
-    await docker.fails(await deploy(stack(keys)), new RegExp(`would lose ${what}, .* tswarm.may-drop=${key} `));
+    const refusal = `cannot apply a change that ${effect.replace(/[()]/g, ".")}; .* tswarm.may-drop=${key} `;
+    await docker.fails(await deploy(stack(keys)), new RegExp(refusal));
     t.is(service("app").spec, spec);
     await docker.docker("service scale --detach shop_app=0");
     t.deepEqual(openings(), []);
@@ -108,7 +109,7 @@ test.serial(
     await tsctl(await deploy(stack()));
     const { id, spec, specVersion: restoredSpecVersion } = service("app");
     await tsctl(`${await deploy(stack(SIDECAR))} --apply-ignored-keys`);
-    const message = /an older client may ignore network_mode/;
+    const message = /still sets network_mode, your tsctl is too old/;
     const dryRun = CheckChangesRequest.fromPartial({ services: [{ id, spec }] });
     t.regex((await cluster.call(PlannerService.checkChanges, dryRun)).refusals[0]?.reason ?? "", message);
     await t.throwsAsync(

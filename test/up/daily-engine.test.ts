@@ -89,7 +89,7 @@ test.serial("scale, no-recreate, exec, kill, port and ps do what they do under C
     t.is(await run(["exec", "web.3", "sh", "-c", "echo $V $(cat /run/secrets/token)"]), "1 1\n");
     await up("--scale web=1");
     t.is(await run(["exec", "web", "sh", "-c", "echo $V $(cat /run/secrets/token)"]), "2 2\n");
-    t.regex(await up("--scale wbe=1", 2), /deploys only web, db, cache/);
+    t.regex(await up("--scale wbe=1", 2), /no service "wbe" to scale.*being deployed are web, db, cache/s);
     await tsctl("down");
   });
 });

@@ -49,7 +49,7 @@ test.serial("a project's files reach its containers, and what they write outlast
     t.is(await inside("web", "cat /site/index /site/up/seed /app.conf /cache/k; echo own > /app.conf"), "2swdk");
 
     write({ "b/app.conf": "e" });
-    t.regex(await up(1, "b"), /have\s+changed\s+\.\/app\.conf/);
+    t.regex(await up(1, "b"), /\.\/app\.conf\s+was\s+changed\s+both/);
     t.regex(await up(0, "b", "--follow", "app.conf"), /former content is in \.tswarm-replaced\/\S+ of volume shop_dir/);
     t.is(await inside("web", "cat /app.conf"), "e");
   });

@@ -30,7 +30,7 @@ test("up asks once about untracked content, and changes nothing without an answe
   };
   t.regex(
     await up(),
-    /^1 .*such as rows To .* --follow \.\/data\. To .* --copy-once \.\/data\. To .* --start-empty \.\/data/,
+    /^1 .*such as \.\/data\/rows To .* --follow \.\/data\. To .* --copy-once \.\/data\. To .* --start-empty \.\/data/,
   );
   t.regex(await up(""), /^1 .*\[f\/c\/s\] tsctl: .* Nothing was changed/);
   t.regex(

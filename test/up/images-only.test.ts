@@ -226,7 +226,7 @@ test("a checkout without the private files finds each edit, and nothing else", a
     const output = await pipeline("--images-only --dry-run");
     return [
       ...output.matchAll(
-        /warning: (?:--images-only deploys only images, so it skips this change in your files: |(?=cannot check whether your files))(cannot.*\n.*|.*)/g,
+        /warning: (?:--images-only deploys only images, so it skips this change in your files: |(?=cannot check your files))(cannot.*\n.*|.*)/g,
       ),
     ].map(([, text]) => text);
   };
@@ -234,6 +234,6 @@ test("a checkout without the private files finds each edit, and nothing else", a
   for (const [before, after, text] of EDITS) t.deepEqual(await named(RICH.replace(before, after)), [text]);
   t.regex(
     (await named(RICH.replace("command: migrate", "init: perhaps")))[0]!,
-    /^cannot check whether your files change more than images.*init/s,
+    /^cannot check your files for changes other than images.*init/s,
   );
 });

@@ -102,7 +102,8 @@ async function start(t: ExecutionContext, db: object, stack = "shop") {
 }
 
 const DATA = "shop_dir--data";
-const GONE = /\.\/data was kept in volume shop_dir--data, which no reachable node has; .* --allow-empty-volumes/;
+const GONE =
+  /copy of \.\/data is missing, because no reachable node has volume shop_dir--data; .* --allow-empty-volumes/;
 
 for (const stack of ["shop", "s".repeat(55)]) {
   test(`after down, the folder of a project with ${stack.length} letters is not dangling`, async (t) => {
@@ -150,7 +151,7 @@ test("a folder on which no task has run is not missed, unlike one of 0.5.0, of a
   await writePaths(connection, "shop", await findPathsConfig(connection, "shop"), {
     paths: [{ ...paths[0]!, inPlace }],
   });
-  t.regex(await up("", 1), /kept in \/srv\/shop\/data, on a node that was removed/);
+  t.regex(await up("", 1), /is lost, because it was in \/srv\/shop\/data on a node that was removed/);
   const nodeId = cluster.manager.store
     .view((read) => read.all("node"))
     .find((one) => one.description?.hostname === "host1")!.id;
@@ -191,11 +192,11 @@ test("up switches a running service to the mount of an override only with a flag
   const files = `-f ${override({ volumes: ["${DIR:-other}:/data"] })}`;
   t.regex(
     oneLine(await up(files, 1)),
-    /shop_db has volume shop_dir--data at \/data, and would get volume shop_other instead; the mount in \S+override.yaml:1 would now take effect .*; to keep using the present data, remove that mount from the file; .* add --accept-overrides/,
+    /shop_db would switch from volume shop_dir--data to volume shop_other at \/data; tswarm 0.5.0 ignored the mount in \S+override.yaml:1 .*; to keep using the present data, remove that mount from the file; .* add --accept-overrides/,
   );
   t.regex(await up(`${files} --strict`, 0, { DIR: "./data" }), /nothing to change/);
   await down();
-  t.regex(await up(files, 1, { DIR: "other" }), /shop_db had volume shop_dir--data at \/data/);
+  t.regex(await up(files, 1, { DIR: "other" }), /shop_db would switch from volume shop_dir--data to \S+ \S+ at \/data/);
   await up(`${files} --accept-overrides`, 0, { DIR: "other" });
   t.is(mountsOf(service().spec)[0]!.source, "shop_other");
   await up(files, 0, { DIR: "data" });
@@ -208,7 +209,7 @@ test("stack deploy applies the :ro and the logging that 0.5.0 lost only with a f
   await deploy("");
   const files = `-c ${override({ volumes: ["${DIR:-data}:/data:ro"], logging: { driver: "${LOG:-local}" } })}`;
   const refusal =
-    /has volume shop_data at \/data, and would get volume shop_data \(read-only\) instead; .*; to apply the mount, add /;
+    /the mount of volume shop_data at \/data in service shop_db would become read-only; .*; to apply the mount, add /;
   t.regex(oneLine(await deploy(files, 1)), refusal);
   t.regex(oneLine(await run(`stack diff --resolve-image never -c ${folder}/compose.yaml ${files}`)), refusal);
   await cluster.updateService(service().id, (spec) => ({
@@ -217,7 +218,7 @@ test("stack deploy applies the :ro and the logging that 0.5.0 lost only with a f
   }));
   t.regex(
     await deploy(files, 1),
-    /would gain logging options that it does not have now.* with the key "logging" in \S+override.yaml:1/s,
+    /would get logging options \(max-size\) that tswarm 0.5.0 left out.* key "logging" in \S+override.yaml:1/s,
   );
   await deploy(`${files} --accept-overrides`);
   const { spec } = service();

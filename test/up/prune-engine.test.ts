@@ -39,7 +39,7 @@ test.serial("only a prune at the engine's own socket deletes a folder, and up no
 
     await tsctl("down");
     t.regex(await prune(cluster.engines.of("host1").socket), /shop_dir--data/);
-    t.regex(oneLine(await tsctl("up", 1)), /no reachable node has; .* --allow-empty-volumes/);
+    t.regex(oneLine(await tsctl("up", 1)), /no reachable node has volume \S+; .* --allow-empty-volumes/);
     await tsctl("up --allow-empty-volumes");
     t.notRegex(await tsctl("exec shop_db ls /data"), /row/);
   });

@@ -35,7 +35,7 @@ test("up warns that a leader without a record of values lets it check nothing", 
   const features = combineFeatures(FEATURES.all.filter((one) => one !== REPLACED_VALUES));
   const cluster = await TestCluster.start(t, 1, { clock: systemClock, ...WITHOUT_HEARTBEATS, features });
   const [alice, bob] = [new Checkout(t, cluster, OLD), new Checkout(t, cluster, NEW).track(".env", "key.txt")];
-  const warning = /warning: cannot check whether this checkout has outdated secrets or variables/;
+  const warning = /warning: cannot check whether your local secrets and variables are outdated/;
   t.notRegex(await alice.up(), warning, "new services replace no value");
   t.notRegex(await bob.up(), warning, "no leader checks the files that git tracks");
   t.notRegex(await alice.up("--dry-run --allow-replaced-values"), warning);

@@ -199,7 +199,7 @@ test("a service that was scaled to 0 is reported, and starts only when it is nam
     await compose("stop");
     t.regex(
       oneLine((await compose(verb)).stderr),
-      /service web was scaled to 0.*to start it, run "tsctl (up|start) web"/,
+      /service web was (not started, because it was )?scaled to 0.*to start it, run "tsctl (up|start) web"/,
     );
     t.deepEqual(running(), []);
     await compose(`${verb} web`);
@@ -268,7 +268,7 @@ test("names, profiles and restart: true choose the services", async (t) => {
 
 test("nothing stops if its grace period is too short, or its files would be lost", async (t) => {
   const { compose, running, taskOf, cluster, agent } = await startProject(t, { db: service("db:1") });
-  t.regex((await compose("stop --timeout 60", 1)).stderr, /-t: db would be killed before 60 s/);
+  t.regex((await compose("stop --timeout 60", 1)).stderr, /60 s is longer than the stop_grace_period of db \(/);
   const labels = { [ANONYMOUS_DATA_LABEL]: JSON.stringify({ [taskOf("db").id]: ["/data"] }) };
   await cluster.manager.store.update((tx) => {
     const node = tx.get("node", agent.nodeId)!;
@@ -277,7 +277,10 @@ test("nothing stops if its grace period is too short, or its files would be lost
   });
   for (const verb of ["stop", "restart"]) t.regex((await compose(verb, 1)).stderr, /db would lose its files in \/data/);
   t.deepEqual(running(), ["db"]);
-  t.regex((await compose("stop -t 1 --drop-image-volumes")).stderr, /-t has no effect, so db may take longer/);
+  t.regex(
+    (await compose("stop -t 1 --drop-image-volumes")).stderr,
+    /1 s has no effect, so stopping may take longer.* of db \(/s,
+  );
 });
 
 test("a stack of stack deploy with the project's name is listed, but not changed", async (t) => {

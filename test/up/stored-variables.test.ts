@@ -145,7 +145,7 @@ test("a staging copy has its own variables, and does not take those of productio
   await shop.change({ TAG: "2", PASSWORD: "staging", TOKEN: "staging" }, { project: "staging" });
   t.regex(
     await shop.up("-p staging", 1),
-    /values of TAG, PASSWORD, TOKEN that the cluster stores for project staging.*another project name.*-p staging/s,
+    /values of TAG, PASSWORD, TOKEN that the cluster stores for project staging.*-p staging.*another project.*env import -p PROJECT/s,
   );
   shop.remove(".env");
   await shop.up("-p staging");

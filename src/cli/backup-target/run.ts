@@ -113,7 +113,7 @@ async function waitForBackup(invocation: Invocation, manager: Connection, starte
     if (run.phase === Phase.FAILED) return;
     try {
       if (run.hasStoppedTasks) stop ??= await stopOf(connection, run, undefined);
-      if (stop) await waitForServices(invocation, connection, stop, options);
+      if (stop) await waitForServices(invocation, connection, stop, isComplete(run), options);
       run = await followRun(connection, run, options, hasRunEnded, (now, progress) => {
         run = now;
         display?.show(now, progress, "");
@@ -157,14 +157,19 @@ async function waitForServices(
   invocation: Invocation,
   connection: Connection,
   { ids, names, sinceMs }: Outage,
+  isBackedUp: boolean,
   options: PollOptions,
 ): Promise<void> {
   if (ids.length === 0) return;
-  const [runs, is] = ids.length === 1 ? ["runs", "is"] : ["run", "are"];
+  const [runs, was, has] = ids.length === 1 ? ["runs", "was", "has"] : ["run", "were", "have"];
   if (await untilRunning(connection, ids, options)) {
     const span = sinceMs === undefined ? "" : `, after ${((options.now() - sinceMs) / 1000).toFixed(1)} s`;
     tell(invocation, `  ${names} ${runs} again${span}`);
-  } else printWarnings(invocation.terminal, [`${names} ${is} not running yet; see "tsctl why"`]);
+  } else {
+    const fact = `${names} ${was} stopped for the backup, and ${has} not started again yet`;
+    const outcome = isBackedUp ? "; the backup itself is complete" : "";
+    printWarnings(invocation.terminal, [`${fact}${outcome}; to see the cause, run "tsctl why"`]);
+  }
 }
 
 async function cancelBackup(invocation: Invocation, manager: Connection, subject: BackupSubject): Promise<undefined> {

@@ -4,7 +4,7 @@ import { decodeText } from "../../model/text/decode.js";
 import { nameList } from "../../operations/name-list.js";
 import { readDotenv } from "../../stacks/compose/env-file.js";
 import { MAX_FILE_BYTES } from "../../stacks/compose/parse-yaml.js";
-import { Variables } from "../../stacks/compose/variables.js";
+import { VariableError, Variables } from "../../stacks/compose/variables.js";
 import { UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import type { Invocation } from "../invocation.js";
@@ -41,14 +41,8 @@ export async function givenValues(invocation: Invocation): Promise<Values> {
 export async function importedValues({ terminal }: Invocation, file: string): Promise<Values> {
   const shown = file === "-" ? "standard input" : file;
   const bytes = await readBytes(file, undefined, terminal.input.bytes, MAX_FILE_BYTES);
-  const unset = new Set<string>();
-  const all = readOrRefuse(() => readDotenv(bytes, shown, new Variables(terminal.env, unset, undefined, "compose")));
-  // The name after such a dollar is often the rest of a password.
-  if (unset.size > 0) {
-    throw new UsageError(
-      `nothing was imported, because a value in ${shown} contains $NAME, and no variable of that name is set; if the $ is meant literally, as in a password, put the value in single quotes`,
-    );
-  }
+  const variables = new Variables(terminal.env, new Set(), refuseUnset, "compose");
+  const all = readOrRefuse(() => readDotenv(bytes, shown, variables));
   const kept = Object.keys(all).filter(choosesProject);
   if (kept.length > 0) {
     printWarnings(terminal, [
@@ -61,6 +55,14 @@ export async function importedValues({ terminal }: Invocation, file: string): Pr
       `nothing was imported, because ${file === "-" ? shown : `the file ${shown}`} contains no variable to store`,
     );
   return Object.fromEntries(entries);
+}
+
+/** Does not name the unset variable, because the name after such a dollar is often the rest of a password. */
+function refuseUnset(_name: string, isBare: boolean): undefined {
+  if (isBare) return undefined;
+  throw new VariableError(
+    "cannot be imported, because a $ in its value refers to a variable that is not set; nothing was imported; if the $ is meant literally, as in a password, put the value in single quotes",
+  );
 }
 
 function checkedName(name: string, at: number): string {

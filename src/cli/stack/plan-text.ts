@@ -35,12 +35,13 @@ export function driftLines({ drift, stack }: StackPlan): readonly string[] {
 /** Returns lines for the services in which keys for rights take effect. */
 export function rightsLines(rights: readonly NewRight[]): readonly string[] {
   const gains = rightsTexts(rights.filter(({ isPrivilege }) => isPrivilege));
+  // The only restriction is no-new-privileges.
   const restrictions = rights.filter(({ isPrivilege }) => !isPrivilege);
   return [
     ...gains.map((text) => `the deployment changes what containers may do: ${text}`),
     ...restrictions.map(
       ({ service, key, value }) =>
-        `the deployment restricts the containers of service ${service} with ${key}: ${value}`,
+        `the deployment turns on ${value} for service ${service}, so setuid programs such as sudo will not work there; if the service needs such programs, remove ${value} from ${key}`,
     ),
   ];
 }

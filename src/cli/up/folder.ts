@@ -172,7 +172,7 @@ async function ask(answers: Answers, { name, reason, choices }: PathQuestion): P
 
 const PURPOSES: Readonly<Record<PathDecision, string>> = {
   follow: "send that content to the cluster at each deployment",
-  "copy-once": "copy that content into the new volume only once",
+  "copy-once": "copy that content into the volume only once",
   "start-empty": "leave that content out of the volume",
 };
 

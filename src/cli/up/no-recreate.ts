@@ -2,10 +2,11 @@
 import { withoutStop } from "../../model/stacks/user-stop.js";
 import { Refusal } from "../../rollout/checks/refusal.js";
 import { type LiveObjects, nameOf } from "../../rollout/plan/live-stack.js";
-import type { StackPlan } from "../../rollout/plan/plan.js";
+import type { ServicePlan, StackPlan } from "../../rollout/plan/plan.js";
+import { replacesTasks } from "../../rollout/plan/service-change.js";
 import type { Stack, StackService } from "../../rollout/stack.js";
+import { shortList } from "../../stacks/compose/warnings.js";
 import type { FlagReader } from "../flag-reader.js";
-import { replacedBy } from "./image-volumes.js";
 import { payloadsOf } from "./selection.js";
 
 export interface KeptServices {
@@ -44,14 +45,24 @@ export function keepExisting(stack: Stack, live: LiveObjects, flags: FlagReader)
     },
     addTo: (others) => ({ ...others, services: [...kept, ...others.services] }),
     check(plan) {
-      const texts = replacedBy(plan).flatMap(({ name, live: present }) =>
-        present
-          ? `service ${name} would be replaced despite --no-recreate; a service that this command adds would change a setting that it shares with ${name}; leave out --no-recreate, or name the new service and add --no-deps`
-          : [],
+      const added = plan.services.flatMap(({ live: present, wanted }) => (present ? [] : wanted.name));
+      const texts = plan.services.flatMap((one) =>
+        one.live && replacesTasks(one.changes) ? replacementText(one, added) : [],
       );
       if (texts.length > 0) throw new Refusal(texts);
     },
   };
+}
+
+/** @param added the services that are not deployed yet */
+function replacementText({ wanted: { name }, changes }: ServicePlan, added: readonly string[]): string {
+  const fields = changes.filter((change) => replacesTasks([change])).map(({ field }) => `"${field}"`);
+  const settings = `the ${fields.length === 1 ? "setting" : "settings"} ${shortList(fields)} of ${name}`;
+  const fact = `service ${name} would be replaced despite --no-recreate`;
+  const accept = `to let ${name} be replaced, leave out --no-recreate`;
+  if (added.length === 0) return `${fact}; the deployment would change ${settings}; ${accept}`;
+  const services = `${added.length === 1 ? "service" : "services"} ${shortList(added)}`;
+  return `${fact}; the deployment adds ${services}, which also changes ${settings}; ${accept}; to deploy only ${services}, run "tsctl up --no-deps ${added.join(" ")}"`;
 }
 
 /** Refuses the flags that contradict --no-recreate or --scale. @throws UsageError */

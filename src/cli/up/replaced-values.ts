@@ -36,8 +36,8 @@ const FLAG = "--allow-replaced-values";
 /** The first line of a refusal has no more names than these. */
 const MAX_NAMED = 3;
 const UNCHECKED =
-  "cannot check whether this checkout has outdated secrets or variables, because the leader runs an earlier release; " +
-  'a value that somebody else has replaced may come back; to upgrade the cluster, run "tsctl upgrade"';
+  "cannot check whether your local secrets and variables are outdated, because the leader runs an older tswarm; " +
+  'your values may overwrite newer values that somebody else has deployed; to upgrade the cluster, run "tsctl upgrade"';
 
 export interface GuardedStack {
   /** As the files have it. */

@@ -16,7 +16,10 @@ export function withScales(stack: Stack, flags: FlagReader): Stack {
   for (const { service: name, replicas, argument } of readScales(flags.texts("--scale"))) {
     const service = stack.services.find((one) => one.name === name);
     const error = (reason: string) => new UsageError(`--scale ${argument}: ${reason}`);
-    if (!service) throw error(`this command deploys only ${shortList(stack.services.map((one) => one.name))}`);
+    if (!service)
+      throw error(
+        `there is no service "${name}" to scale; the services being deployed are ${shortList(stack.services.map((one) => one.name))}`,
+      );
     if (service.spec.mode?.$case !== "replicated")
       throw error(
         `cannot scale ${name}, because it is a global service or a job; change its deploy section in the Compose file instead`,
@@ -24,7 +27,7 @@ export function withScales(stack: Stack, flags: FlagReader): Stack {
     // The name of such a volume has the slot only if the file asks for several replicas.
     const ofFirst = mountsOf(service.spec).find(({ source }) => source.startsWith(`${nameOf(service)}.1--`));
     if (ofFirst && replicas > 1) {
-      const remedy = `tsctl creates such a volume for each replica only if the Compose file itself asks for several replicas; to add the replicas, set "scale: ${replicas}" for service ${name} in the Compose file, and leave out --scale`;
+      const remedy = `each replica gets its own volume only if the Compose file sets the number of replicas; to add the replicas, set "scale: ${replicas}" for service ${name} in the Compose file, and leave out --scale`;
       throw error(
         `cannot scale service ${name}, because all replicas would share the volume of the first replica at ${ofFirst.target}; ${remedy}`,
       );

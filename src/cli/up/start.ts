@@ -83,7 +83,11 @@ function decide(verb: Verb, one: ProjectService, view: ServiceView | undefined, 
     const mode = written && readMode(written).mode;
     const replicas = mode?.$case === "replicated" ? mode.value.replicas : 1;
     if (isNamed) return { spec: { ...spec, mode: { $case: "replicated", value: { replicas: replicas || 1 } } } };
-    return replicas === 0 ? {} : { reason: `service ${name} was scaled to 0; to start it, run "tsctl start ${name}"` };
+    return replicas === 0
+      ? {}
+      : {
+          reason: `service ${name} was not started, because it was scaled to 0 earlier; to start it, run "tsctl start ${name}"`,
+        };
   }
   if (isFinished(view) && !isNamed) return {};
   const runs = view.tasks.some((task) => isWanted(task) && !hasEnded(task));

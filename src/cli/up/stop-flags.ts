@@ -40,16 +40,16 @@ export async function checkTasksMayEnd(
   const having = (sign: number) =>
     ending
       .filter(({ live }) => seconds !== undefined && Math.sign(stopGraceMs(live!.spec?.task) - seconds * 1000) === sign)
-      .map(({ name }) => name);
+      .map(({ name, live }) => `${name} (${stopGraceMs(live!.spec?.task) / 1000} s)`);
   const [shorter, longer] = [having(-1), having(1)];
   const remedy = 'change stop_grace_period in the Compose file, and then run "tsctl up"';
   if (shorter.length > 0)
     throw new CommandError(
-      `-t: ${shortList(shorter)} would be killed before ${seconds} s have passed; a task is killed when the stop_grace_period of its service ends, and -t cannot extend that period; nothing was stopped; to accept the shorter period, leave out -t; to allow more time, ${remedy}`,
+      `nothing was stopped, because the timeout of ${seconds} s is longer than the stop_grace_period of ${shortList(shorter)}; a task is killed when that period ends, whatever the timeout is; to accept the shorter period, leave out --timeout ${seconds} (or -t ${seconds}); to allow more time, ${remedy}`,
     );
   if (longer.length > 0)
     printWarnings(terminal, [
-      `-t has no effect, so ${shortList(longer)} may take longer to stop; tsctl always waits up to the stop_grace_period of a service; to shorten the wait, ${remedy}`,
+      `the timeout of ${seconds} s has no effect, so stopping may take longer; tsctl waits up to the stop_grace_period of ${shortList(longer)}; to shorten the wait, ${remedy}`,
     ]);
   if (!flags.isSet("--drop-image-volumes")) await refuseReplacement(connection, stack, ending);
 }

@@ -166,7 +166,7 @@ function refuseWithheld(project: ComposeProject, withheld: readonly string[]): v
   throw new DetailedError(
     `nothing was changed: your client certificate cannot read the ${names.length === 1 ? "variable" : "variables"} ${shortList(names)}, which the cluster stores`,
     [
-      'Your certificate has limited access. It can read a stored variable only if "image:" or "build:" used that variable when a client with full access last ran "tsctl up".',
+      'A limited certificate can read only the variables that "image:" or "build:" used in the last full deployment.',
       `Run "tsctl up" once as a client with full access, or set ${shortList(names)} in your shell.`,
     ],
   );
@@ -194,21 +194,21 @@ function refuseDifferences({ flags }: Invocation, project: ComposeProject, local
       ? ["-p", project.name]
       : [];
   const [values, variables] = names.length === 1 ? ["value", names[0]] : ["values", "these variables"];
+  const ofOtherProject = [
+    "If the file belongs to another project, import it there and delete it",
+    tsctl("env import", "-p", "PROJECT", file),
+  ] as const;
   throw new DetailedError(
     `nothing was changed: ${file} differs from the ${values} of ${shortList(names)} that the cluster stores for project ${project.name}`,
     [
       ...(names.length > 5 ? [`All that differ: ${names.join(", ")}.`] : []),
-      `To deploy with the cluster's ${values}, remove ${variables} from ${file}.`,
-      ...(isNamed
-        ? [
-            `If the file is meant for another project name, not for ${project.name}, store its values for that project with "tsctl env import -p NAME", and then delete the file.`,
-          ]
-        : []),
+      `To use the cluster's ${values}, remove ${variables} from ${file}.`,
     ],
     [
-      ["To see who stored each variable", tsctl("env ls", ...which)],
-      ["To replace the stored values with those of the file", tsctl("env import", ...which, "--replace", file)],
+      [`To use the file's ${values} instead`, tsctl("env import", ...which, "--replace", file)],
       ["To change one stored value", tsctl("env set", ...which, names[0]!)],
+      ["To see who stored each variable", tsctl("env ls", ...which)],
+      ...(isNamed ? [ofOtherProject] : []),
     ],
   );
 }

@@ -74,7 +74,9 @@ export async function findTakeover(
     throw new CommandError(`nothing was changed: found no container of the project ${stack.name}; ${reason}`);
   }
   if (!record && problems.length > 0)
-    printWarnings(terminal, [`cannot tell whether ${stack.name} runs under docker compose; ${problems[0]}`]);
+    printWarnings(terminal, [
+      `cannot check every node for docker compose containers of project ${stack.name}; ${problems[0]}; this does not prevent the deployment; if such containers are running, stop them, or the project will run twice`,
+    ]);
   return { ...without, found };
 }
 

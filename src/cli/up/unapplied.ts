@@ -37,7 +37,7 @@ export async function withUnapplied(
   const found = compare(request, { services, networks, configs }, chosen);
   if (found instanceof ClientError) {
     printWarnings(terminal, [
-      `cannot check whether your files change more than images; ${found.message}; the images are deployed anyway, and --images-only skips any other change`,
+      `cannot check your files for changes other than images; ${found.message}; this does not prevent the deployment, because --images-only skips such changes anyway`,
     ]);
     return run;
   }

@@ -11,6 +11,9 @@ import { withStoredForm } from "../task-meaning.js";
 import { containerOf } from "../workload.js";
 import { asWritten, mapImages } from "./service-images.js";
 
+/** Stands for changed fields that have no name. */
+export const UNNAMED_SETTINGS = "its other settings";
+
 /** Names the fields in which two specifications differ, apart from the images and what comes with them. */
 export function otherChanges(stored: ServiceSpec, spec: ServiceSpec): readonly string[] {
   const before = withoutImages(stored);
@@ -18,7 +21,7 @@ export function otherChanges(stored: ServiceSpec, spec: ServiceSpec): readonly s
   // Whole messages are compared, so that a field which has no name below still counts.
   if (isDeepStrictEqual(before, after)) return [];
   const fields = specChanges(before, after).map(({ field }) => field);
-  return fields.length > 0 ? fields : ["its other settings"];
+  return fields.length > 0 ? fields : [UNNAMED_SETTINGS];
 }
 
 /** Names the first setting that gives a service's tasks or its pre-start steps access to the host, by the rules of `--no-host-access`. */

@@ -59,14 +59,15 @@ export function mayLoseProtection(before: ServiceSpec | undefined, after: Servic
 
 /** Returns why a loss is refused: from a writer that ignores the key, it does not show that the file has changed. */
 export function unmeantLoss(losses: readonly Loss[], after: ServiceSpec, writer: Writer): string | undefined {
-  const { name, labels = {} } = after.annotations ?? {};
+  const { labels = {} } = after.annotations ?? {};
   if (labels[STACK_LABEL] === undefined) return undefined;
   const meant = entryTexts(labels[MAY_DROP_LABEL] ?? "");
   const unmeant = losses.filter(({ ignored }) => ignored?.by.includes(writer) && !meant.includes(ignored.key));
   if (unmeant.length === 0) return undefined;
   const keys = [...new Set(unmeant.map(({ ignored }) => ignored!.key))];
-  const client = writer === Writer.ENGINE_API ? "docker ignores" : "an older client may ignore";
-  return `service ${name} would lose ${lossText(unmeant)}, and ${client} ${keys.join(" and ")}; deploy with a tsctl of the cluster's version; if the loss is intended, add ${MAY_DROP_LABEL}=${[...meant, ...keys]} to deploy.labels`;
+  const key = keys.join(" and ");
+  const client = writer === Writer.ENGINE_API ? "docker has ignored it" : "your tsctl is too old to apply it";
+  return `cannot apply a change that ${effectsText(unmeant)}; if your Compose file still sets ${key}, ${client}, so deploy with a tsctl of the cluster's version; if you removed ${key} on purpose, add ${MAY_DROP_LABEL}=${[...meant, ...keys]} to deploy.labels`;
 }
 
 /** Returns why a change from Docker's API is refused: a file that lacks a list does not show that it was removed. */
@@ -84,8 +85,11 @@ export function lossText(losses: readonly Loss[]): string {
 
 /** Warns of a change that has these losses. */
 export function lossWarning(losses: readonly Loss[]): string {
-  const effects = losses.map(({ what, effect }) => effect ?? `removes ${what}`);
-  return `the change ${effects.join(" and ")}, so the service is less protected`;
+  return `the change ${effectsText(losses)}, so the service is less protected`;
+}
+
+function effectsText(losses: readonly Loss[]): string {
+  return losses.map(({ what, effect }) => effect ?? `removes ${what}`).join(" and ");
 }
 
 function* ofNetworks(before: ServiceSpec, after: ServiceSpec, networkOf: NetworkLookUp): Iterable<Loss> {

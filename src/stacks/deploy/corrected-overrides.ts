@@ -43,20 +43,16 @@ export function correctionObstacles(
     const obstacles = corrections.flatMap((correction) => {
       const { key, position, former } = correction;
       if (present && !isChanged(correction, present, spec)) return [];
-      if (!former) {
-        const text = `service ${name} would gain logging options that it does not have now; the options come from an earlier Compose file, and are merged with the key "logging" in ${position}; the service was deployed without those options, because tswarm 0.5.0 dropped them by mistake`;
-        return present
-          ? `${text}; to keep the service without the options, write "logging: !override" in ${position}; to apply the options, add ${OVERRIDES_FLAG}`
-          : [];
-      }
+      if (!former) return present ? loggingText(present, spec, position) : [];
       const had = present ? mountText(present, key) : leftBehind(former, spec, stack, withData);
       if (had === undefined) return [];
       const gets = mountText(spec, key);
-      const advice =
-        had.replace(READ_ONLY, "").trim() === gets?.replace(READ_ONLY, "").trim()
-          ? `to leave the service as it is, remove that mount from the file; to apply the mount, add ${OVERRIDES_FLAG}`
-          : `to keep using the present data, remove that mount from the file; to use the new mount, into which no data is copied, add ${OVERRIDES_FLAG}`;
-      return `service ${name} ${present ? "has" : "had"} ${had} at ${key}, and would get ${gets} instead; the mount in ${position} would now take effect for the first time, because tswarm 0.5.0 ignored that mount by mistake; ${advice}`;
+      const cause = `tswarm 0.5.0 ignored the mount in ${position} by mistake, and this version applies it`;
+      const source = had.replace(READ_ONLY, "").trim();
+      if (source !== gets?.replace(READ_ONLY, "").trim())
+        return `service ${name} would switch from ${had} to ${gets} at ${key}; ${cause}; to keep using the present data, remove that mount from the file; to switch without copying any data, add ${OVERRIDES_FLAG}`;
+      const access = gets === source ? "become writable" : "become read-only";
+      return `the mount of ${source} at ${key} in service ${name} would ${had === gets ? "get other options" : access}; ${cause}; to leave the service as it is, remove that mount from the file; to apply the mount, add ${OVERRIDES_FLAG}`;
     });
     if (!formerReading) return obstacles;
     const changes = present
@@ -69,6 +65,13 @@ export function correctionObstacles(
       `${text}; to keep the service as it is, edit the Compose files; to accept the change, add ${OVERRIDES_FLAG}`,
     ];
   });
+}
+
+function loggingText(present: ServiceSpec, wanted: ServiceSpec, position: string): string {
+  const has = present.task?.logDriver?.options ?? {};
+  const added = Object.keys(wanted.task?.logDriver?.options ?? {}).filter((option) => !Object.hasOwn(has, option));
+  const named = added.length > 0 ? ` (${shortList(added)})` : "";
+  return `service ${nameOf({ spec: wanted })} would get logging options${named} that tswarm 0.5.0 left out by mistake; the key "logging" in ${position} is now merged with the same key in your other Compose files; to keep the service without those options, write "logging: !override" in ${position}; to apply the options, add ${OVERRIDES_FLAG}`;
 }
 
 /** The fields that a deployment rewrites, so that a service's own cannot be compared with what the files gave. */

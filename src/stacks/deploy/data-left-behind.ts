@@ -61,9 +61,10 @@ export async function leftByUndo(connection: Connection, { services }: StackPlan
   const copies = facts.copies.filter(
     ({ name }) => added.some((use) => use.name === name) && facts.pins.uses.every(({ volume }) => volume !== name),
   );
-  return [...Map.groupBy(copies, ({ name }) => name)].map(([name, own]) =>
-    stayingText({ name, where: nodesText(own) }),
-  );
+  return [...Map.groupBy(copies, ({ name }) => name)].map(([name, own]) => {
+    const { target } = added.find((use) => use.name === name)!;
+    return `the failed deployment had mounted volume ${name} at ${target}, and the rollback removed that mount; the volume and its files are kept on ${nodesText(own)}`;
+  });
 }
 
 /** Warns when a stack that was removed returns with a new volume, and without one that it has filled. */

@@ -227,22 +227,22 @@ function findInPlace(
   return { inPlace: { nodeId: pinned || nodeId, source, isPinned }, isFile: state === "file" };
 }
 
-/** Says where the data of a store was, and what can be done. */
+/** Completes a sentence about the data of a store with where it was, and says what can be done. */
 function goneText({ name, inPlace, volume }: PathStore, facts: PathFacts): string {
   const anew = `add ${EMPTY_VOLUMES_FLAG} to start without that data`;
   const restore = `restore a backup with "tsctl backup restore ${volume}"`;
-  if (!inPlace) return `volume ${volume}, which no reachable node has; ${restore}, or ${anew}`;
+  if (!inPlace) return `is missing, because no reachable node has volume ${volume}; ${restore}, or ${anew}`;
   const node = facts.nodeNames.get(nodeOfPlace(inPlace, facts.pins));
   const own = `add ${EMPTY_VOLUMES_FLAG} to use the files in this folder instead`;
   switch (facts.unused?.get(volume)) {
     case "missing":
-      return `${inPlace.source}, which node ${node} no longer has; put the data back there, or ${own}`;
+      return `was in ${inPlace.source}, which node ${node} no longer has; put the data back there, or ${own}`;
     case "duplicated":
-      return `${inPlace.source}, but this folder has its own copy; run "tsctl up" in the original folder, or give this project another name with --project-name, or ${own}`;
+      return `was in ${inPlace.source}, but this folder has its own copy; run "tsctl up" in the original folder, or give this project another name with --project-name, or ${own}`;
     case "unpinned":
-      return `${inPlace.source} on node ${node}, but the cluster no longer records which node has that data; tswarm manages that path as volume ${volume}; to use the data on node ${node} again, run "tsctl volume pin ${volume} --node ${node}"; otherwise ${anew}`;
+      return `was last in ${inPlace.source} on node ${node}, but is no longer pinned to that node; to use the data on node ${node} again, run "tsctl volume pin ${volume} --node ${node}"; otherwise ${anew}`;
     default:
-      return `${inPlace.source}, on a node that was removed; to deploy with the files that are in ${name} now, add ${EMPTY_VOLUMES_FLAG}; if you have a copy of the lost data, put the copy into ${name} first; the flag is needed even then, and deletes no files`;
+      return `is lost, because it was in ${inPlace.source} on a node that was removed; if you have a backup, first restore it to your local ${name}; to accept the loss, add ${EMPTY_VOLUMES_FLAG}, which deploys your local ${name} and deletes nothing`;
   }
 }
 
@@ -256,7 +256,7 @@ function decide(
   const { checkout, uses } = project;
   if (!uses.some((use) => isWithin(use.path, path) || isBelow(path, use.path))) return store.decision;
   if (goneVolumes(project.facts).includes(volume)) {
-    issues.obstacles.push(`${name} was kept in ${goneText(store, project.facts)}`);
+    issues.obstacles.push(`the cluster's copy of ${name} ${goneText(store, project.facts)}`);
     return store.decision;
   }
   const kind = checkout.entry(path)?.kind;
@@ -278,8 +278,8 @@ function decide(
   if (!other) return undefined;
   const choices = DECISIONS.filter((one) => one !== "copy-once" || !hasData);
   const inherited = choices.find((one) => one === decisionFor(path, project));
-  const example = other.path === path ? "" : `, such as ${posix.relative(path, other.path)}`;
-  const reason = `is mounted writable and has content that git does not track${example}`;
+  const example = other.path === path ? "" : `, such as ${name}/${posix.relative(path, other.path)}`;
+  const reason = `${hasData ? "is" : "becomes"} a volume in the cluster, and has local content that git does not track${example}`;
   if (!inherited) issues.questions.push({ path, name, reason, choices });
   return inherited;
 }

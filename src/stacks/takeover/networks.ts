@@ -38,7 +38,7 @@ export function subnetsOf({ networks }: Stack): Record<string, string> {
 export function withBridges(plan: TakeoverPlan, stack: Stack, facts: NetworkFacts): Stack {
   if (!plan.surroundings) {
     const names = stack.networks.flatMap((spec) => (subnetOf(spec) || isLanNetwork(spec) ? [] : nameOf({ spec })));
-    const text = `network ${shortList(names)} gets another subnet, since node ${plan.node} or a manager is too old to report the present subnet; to keep the subnet, first run "tsctl upgrade", or write it under "ipam:"`;
+    const text = `network ${shortList(names)} will not keep the subnet that it has under docker compose; tswarm on node ${plan.node} or on a manager is too old to report that subnet; to keep the subnet, set it under "ipam:" in the Compose file, or run "tsctl upgrade" before the takeover`;
     return names.length > 0 ? warned(stack, [text]) : stack;
   }
   const warnings: string[] = [];

@@ -103,8 +103,8 @@ test("a limited certificate can neither name a fallback nor offer one", async (t
       new Scope({ kind: "stack", names: ["shop"] }, read).checkChange("shop_web", service("shop_web", values).spec),
     );
   t.notThrows(change(WEB));
-  t.throws(change({ ...WEB, fallback: "ops_page" }), { message: /would change in more than its images/ });
-  t.throws(change({ ...WEB, "fallback-for": "*" }), { message: /would change in more than its images/ });
+  t.throws(change({ ...WEB, fallback: "ops_page" }), { message: /cannot change the setting.* of service/ });
+  t.throws(change({ ...WEB, "fallback-for": "*" }), { message: /cannot change the setting.* of service/ });
 });
 
 test("the labels are refused while an older manager could lead, and their tasks need a later agent", async (t) => {

@@ -60,7 +60,12 @@ const ROLLBACK = { rollback: Rollback.PREVIOUS };
 const UPDATES: readonly (readonly [what: string, id: string, Partial<UpdateServiceRequest>, refusal?: RegExp])[] = [
   ["change its own image", "shop_web", {}],
   ["undo a change of an image", "shop_web", ROLLBACK],
-  ["undo a change of a variable, whatever it sends along", "shop_api", ROLLBACK, /more than its images/],
+  [
+    "undo a change of a variable, whatever it sends along",
+    "shop_api",
+    ROLLBACK,
+    /cannot change the setting.* of service/,
+  ],
   ["change another stack's image", "bank_web", {}, /is not covered/],
   ["roll another stack back", "bank_web", ROLLBACK, /is not covered/],
   ["pass another stack's service off as its own", "bank_web", { spec: spec("shop_web", 3) }, /is not covered/],

@@ -90,7 +90,7 @@ for (const [what, image, owner] of RUNS) {
     ]) {
       const change = () => scope().checkChange("shop_web", wanted);
       const message = new RegExp(
-        `service shop_web would run .*, an image of service ${owner}, which this certificate does not cover`,
+        `service shop_web cannot use .*, because that image belongs to service ${owner}; this certificate may only`,
       );
       if (owner) t.throws(change, { message });
       else t.notThrows(change);
@@ -102,7 +102,7 @@ test("a limited certificate cannot name an image by its ID, nor add a step", (t)
   const change = (image: string, more?: Settings) => () =>
     scope().checkChange("shop_web", spec("shop_web", image, { mounted: "assets:1", ...more }));
   for (const id of [digest(2), "2".repeat(12)]) t.throws(change(id), { message: /could be any image/ });
-  t.throws(change(WEB, step(`${IN}/bank_web:latest`)), { message: /would change in more than its images/ });
+  t.throws(change(WEB, step(`${IN}/bank_web:latest`)), { message: /cannot change the setting.* of service/ });
 });
 
 const PUSHES: readonly (readonly [name: string, owner?: string])[] = [
@@ -125,7 +125,9 @@ for (const [name, owner] of PUSHES) {
     const push = () => scope().checkImageName(`${IN}/${name}`);
     if (owner)
       t.throws(push, {
-        message: new RegExp(` is an image of service ${owner}, which this certificate does not cover`),
+        message: new RegExp(
+          `cannot push .*, because that image belongs to service ${owner}; this certificate may only`,
+        ),
       });
     else t.notThrows(push);
   });
@@ -134,7 +136,7 @@ for (const [name, owner] of PUSHES) {
 test("a certificate for one service of a stack pushes no build of the others", (t) => {
   const push = (name: string) => () => scope({ kind: "service", names: ["shop_web"] }).checkImageName(`${IN}/${name}`);
   t.notThrows(push("shop_web:2"));
-  t.throws(push("shop_worker:2"), { message: /service shop_worker, which this certificate does not cover/ });
+  t.throws(push("shop_worker:2"), { message: /belongs to service shop_worker; this certificate may only/ });
 });
 
 test("a limited certificate may restore the previous version, but no older revision", (t) => {

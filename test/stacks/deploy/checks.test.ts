@@ -61,7 +61,8 @@ configs: { site: { content: a }, page: { content: '{{ secret "key" }}', template
       stderr,
       /\ntsctl: service shop_template: invalid template shop_page, line 1: the service has no secret .*key/,
     );
-    t.regex(stderr, /\ntsctl: nothing was changed, because of the obstacles above\n$/);
+    const outcome = command === "diff" ? "a deployment would be refused" : "nothing was changed";
+    t.regex(stderr, new RegExp(`\ntsctl: ${outcome}, because of the obstacles above\n$`));
     t.notRegex(stderr, /shop_good/);
   }
   t.deepEqual(names(cluster), []);
@@ -90,7 +91,7 @@ test("an existing stack gains a privilege only with the flag", async (t) => {
   const quiet = await stack("deploy", file(restricted));
   t.regex(
     quiet.stderr,
-    /warning: the deployment restricts the containers of service shop_web with security_opt: no-new-privileges\n/,
+    /warning: the deployment turns on no-new-privileges for service shop_web, so setuid .*\n.* from security_opt\.\n/,
   );
   t.true(web().privileges?.noNewPrivileges);
 

@@ -3,7 +3,7 @@ import type { Config, Secret, Service } from "../../../api/generated/docker/swar
 import type { ServiceSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import type { Version } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { PRE_START_OF_LABEL } from "../../../model/hooks/pre-start.js";
-import { otherChanges, serviceHostAccess } from "../../../model/images/image-change.js";
+import { otherChanges, serviceHostAccess, UNNAMED_SETTINGS } from "../../../model/images/image-change.js";
 import { shortReference } from "../../../model/images/image-reference.js";
 import { asWritten } from "../../../model/images/service-images.js";
 import { type ClientLimit, isWithin, limitText } from "../../../model/labels/client-labels.js";
@@ -17,6 +17,7 @@ import { affectedByPush, type ImageFacts, imageOwner, imagesOf, repositoryOf, us
 
 /** An engine takes this for the beginning of an ID if no image has that name. */
 const IMAGE_ID = /^(sha256:[a-f0-9]+|[a-f0-9]{4,})$/;
+const OTHER_IMAGE = "use another image name, or a client certificate with full access";
 
 export class Scope {
   constructor(
@@ -26,9 +27,9 @@ export class Scope {
   ) {}
 
   /** @param cause what was asked for beyond the limit */
-  refusal(cause?: string): StatusError {
+  refusal(cause?: string, advice?: string): StatusError {
     const rule = `this certificate may only push images, and change the images of ${limitText(this.limit)}`;
-    return permissionDenied(cause ? `${cause}; ${rule}` : rule);
+    return permissionDenied([cause, rule, advice].filter(Boolean).join("; "));
   }
 
   /** Whether a service is within the limit, or is the job of such a service's pre-start step. */
@@ -77,8 +78,7 @@ export class Scope {
         `service ${name} has access to its host by ${access}, so a limited certificate cannot change the service; use a client certificate that is not limited`,
       );
     const others = spec ? otherChanges(service.spec!, spec) : [];
-    if (others.length > 0)
-      throw this.refusal(`service ${name} would change in more than its images: ${others.join(", ")}`);
+    if (others.length > 0) throw this.refusal(`cannot change ${settingsText(others)} of service ${name}`);
     if (spec) this.#checkImages(service, spec);
   }
 
@@ -89,7 +89,8 @@ export class Scope {
     const other = affectedByPush(name, facts);
     if (other)
       throw this.refusal(
-        `${repository} is an image of service ${serviceName(other)}, which this certificate does not cover`,
+        `cannot push ${repository}, because that image belongs to service ${serviceName(other)}`,
+        OTHER_IMAGE,
       );
     for (const service of facts.own.filter((one) => usesRepository(one, repository))) {
       const access = serviceHostAccess(service.spec!, (id) => this.read.get("network", id));
@@ -115,7 +116,8 @@ export class Scope {
       const owner = imageOwner(image, facts);
       if (owner)
         throw this.refusal(
-          `${change}, an image of service ${serviceName(owner)}, which this certificate does not cover`,
+          `service ${serviceName(service)} cannot use ${shortReference(image)}, because that image belongs to service ${serviceName(owner)}`,
+          OTHER_IMAGE,
         );
     }
   }
@@ -136,4 +138,9 @@ export class Scope {
   #isOwn({ spec }: Service): boolean {
     return isWithin(this.limit, spec) && spec?.annotations?.labels[PRE_START_OF_LABEL] === undefined;
   }
+}
+
+function settingsText(fields: readonly string[]): string {
+  if (fields.includes(UNNAMED_SETTINGS)) return "the settings";
+  return `the ${fields.length === 1 ? "setting" : "settings"} ${fields.map((field) => `"${field}"`).join(", ")}`;
 }

@@ -159,11 +159,14 @@ function endOf(target: Task | undefined): string | undefined {
   return hasEnded(target) ? `task ${taskLabel(target)} has ended` : undefined;
 }
 
+const STOPPED_EARLY =
+  'the task was stopped before it could start; no reason was recorded, but another command, such as "tsctl down", may have stopped the task; if you still need the task, run your command again';
+
 /** Says why a task will not start. One that fits no node now is not kept waiting, because a person waits for it. */
 function whyNotStarted(task: Task, targetEnd: string | undefined): string | undefined {
   const { err, runtimeStatus } = task.status ?? {};
   if (!isWanted(task) || hasEnded(task))
-    return runtimeStatus ? undefined : err || evictionReason(task) || "the task was stopped before it could start";
+    return runtimeStatus ? undefined : err || evictionReason(task) || STOPPED_EARLY;
   if (stateOf(task) < TaskState.ASSIGNED) return err;
   return stateOf(task) < TaskState.STARTING ? targetEnd : undefined;
 }
