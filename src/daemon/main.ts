@@ -56,7 +56,11 @@ async function run(flags: RunFlags, state: StateDirectory): Promise<void> {
   useSmallBufferPool();
   returnFreeMemoryRegularly();
   setLevel(flags.logLevel);
-  captureStrayOutput(log, fail);
+  captureStrayOutput(log, (trace) =>
+    fail(
+      `an internal error has stopped tswarmd; tasks keep running; if tswarmd runs as a systemd service, it is restarted automatically; please report the error with this trace: ${trace}`,
+    ),
+  );
   const systemd = notifier(process.env, log);
   const managerUser = findManagerUser(flags.managerUser, process.getuid!());
   const remembered = readMembership(state.path)?.settings.controlSocket;

@@ -33,7 +33,7 @@ const MAX_LINES = 1000;
  * These parts do not make a line a different one: how long something took or will take, how often it happened, and the task's id, since
  * each attempt is a task of its own.
  */
-const INCIDENTAL = /\b\d+(\.\d+)? ?(ms|s|min)\b|\b\d+ so far\b|(?<=\btask )[0-9a-z]{25}\b/g;
+const INCIDENTAL = /\b\d+(\.\d+)? ?(ms|s|min)\b|\b\d+ so far\b|(?<=\btask |\btask \S+ \(ID )[0-9a-z]{25}\b/g;
 
 export class RepeatedLines {
   readonly #write: Write;
@@ -93,8 +93,8 @@ export class RepeatedLines {
   #flushCount(logged: LoggedLine, now: number): void {
     if (logged.count > 0) {
       const minutes = Math.max(1, Math.round((logged.last - logged.since) / 60_000));
-      const times = logged.count === 1 ? "once" : `${logged.count} times`;
-      this.#write(`${logged.line} (repeated ${times} in ${minutes} min)`, logged.priority);
+      const times = logged.count === 1 ? "once more" : `${logged.count} more times`;
+      this.#write(`${logged.line} (happened ${times} in ${minutes} min)`, logged.priority);
     }
     logged.count = 0;
     logged.toldAt = now;

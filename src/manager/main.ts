@@ -186,6 +186,8 @@ function followDaemon(stateDir: string, whileExists: string | undefined, stop: (
   return () => clearInterval(timer);
 }
 
+let hasStarted = false;
+
 async function main(): Promise<void> {
   const { manager: options, whileExists } = readCommand(process.argv.slice(2));
   optimizeOnlyHotCode();
@@ -227,6 +229,7 @@ async function main(): Promise<void> {
     if (!isEnding) fail(error);
   }
   if (isEnding) return;
+  hasStarted = true;
   const host = options.remoteAddress?.slice(0, options.remoteAddress.lastIndexOf(":"));
   const remote = manager.remotePort === undefined ? "" : ` remote=${host}:${manager.remotePort}`;
   const state = manager.phase === "locked" ? " state=locked" : "";
@@ -236,7 +239,8 @@ async function main(): Promise<void> {
 
 function textOf(error: unknown): string {
   if (error instanceof ManagerStartError) return error.message;
-  return stackOf(error);
+  const restart = hasStarted ? ", and tswarmd or systemd restarts the manager" : "";
+  return `an internal error has stopped the manager; tasks keep running${restart}; please report the error with this trace: ${stackOf(error)}`;
 }
 
 function fail(error: unknown): never {

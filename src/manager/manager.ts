@@ -311,7 +311,11 @@ export class Manager implements ServingManager {
       if (error instanceof LogLockedError && error.reason !== "data-key-unknown") {
         if (this.#phase !== "starting") return;
         this.#phase = "locked";
-        this.log(`locked: ${error.message}; to enter the unlock key, run "tsctl unlock"`, "warning");
+        const state =
+          error.reason === "unlock-key-wrong"
+            ? "stays locked, because the unlock key that it was given is wrong"
+            : "is locked, because autolock is on";
+        this.log(`this manager ${state}; to enter the current unlock key, run "tsctl unlock"`, "warning");
         return;
       }
       if (error instanceof RaftError && error.code === "removed") return this.#removed();

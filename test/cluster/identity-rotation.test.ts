@@ -149,7 +149,7 @@ class Story {
     return text
       .split("\n")
       .filter((line) =>
-        /session with the dispatcher ended|lost the connection to the manager|not renewed|to renew|cannot/.test(line),
+        /managers refuse this node|lost the connection to the manager|not renewed|to renew|cannot/.test(line),
       );
   }
 

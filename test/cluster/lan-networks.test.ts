@@ -98,7 +98,7 @@ test.serial("a task has an address in the LAN beside its overlay, on a node with
     }
     stop();
 
-    t.notRegex(cluster.logs(), /repaired drift/);
+    t.notRegex(cluster.logs(), /restored network settings/);
 
     tsctl("service update --force --quiet home_hub");
     t.not(running(cluster, "home_hub")[0]?.id, first!.id);

@@ -176,7 +176,7 @@ test.serial("the host that returns neither runs nor deletes its old data", async
   cluster.heal("host2");
   await cluster.engines.of("host2").restart();
   await cluster.startDaemon("host2");
-  await cluster.until("it knows of its removal", () => /was removed from swarm/.test(cluster.logs()));
+  await cluster.until("it knows of its removal", () => /refuse this node, because it was removed/.test(cluster.logs()));
   const user = dockerOf(t, "host2");
   // A removed node stops nothing, so a task that had started again would stay in this list.
   await user.until("ps --format {{.Names}}", /^$/);

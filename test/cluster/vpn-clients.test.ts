@@ -67,7 +67,7 @@ test("a VPN client keeps its tunnel, and nothing leaves beside it", async (t) =>
 
     await untilTunnelled(ALL);
     await untilServing();
-    t.notRegex(cluster.control(["events", "--since", "10m", "--until", "0s"]), /repaired drift/);
+    t.notRegex(cluster.control(["events", "--since", "10m", "--until", "0s"]), /restored network settings/);
     for (const signal of ["SIGTERM", "SIGKILL"] as const) {
       await cluster.stopDaemon("host2", signal);
       await cluster.startDaemon("host2");

@@ -51,7 +51,7 @@ test("control characters are escaped, in every kind of line", (t) => {
   log(text, "warning");
   log(text, "warning");
   end();
-  t.deepEqual(lines, [`<7>${safe}\n`, `<4>${safe}\n`, `<4>${safe} (repeated once in 1 min)\n`]);
+  t.deepEqual(lines, [`<7>${safe}\n`, `<4>${safe}\n`, `<4>${safe} (happened once more in 1 min)\n`]);
   log("名".repeat(20_000));
   t.true(Buffer.byteLength(lines.at(-1)!) < 48 * 1024, "the journal would split it");
 });
@@ -68,7 +68,7 @@ test("a repeated warning is logged once, and its count when it stops", (t) => {
   log("a third one");
   t.deepEqual(lines.slice(1), [
     "<6>another line\n",
-    "<4>no manager: next try in 899 ms (repeated 1799 times in 10 min)\n",
+    "<4>no manager: next try in 899 ms (happened 1799 more times in 10 min)\n",
     "<6>a third one\n",
   ]);
   log("no manager: next try in 5 ms", "warning");
@@ -79,14 +79,14 @@ test("a repeated warning is logged once, and its count when it stops", (t) => {
 
 test("warnings that differ only in the task id are deduplicated; those of another service are not", (t) => {
   const { log, lines, end } = sink(true);
-  const task = (letter: string) => `task ${letter.repeat(25)}: prepare failed`;
-  for (const letter of "abc") log(`${task(letter)}: web.1: no such command`, "warning");
-  log(`${task("d")}: shop.1: no such command`, "warning");
+  const task = (letter: string) => `task web.1 (ID ${letter.repeat(25)}) cannot start`;
+  for (const letter of "abc") log(`${task(letter)}: command not found: /bin/web`, "warning");
+  log(`${task("d")}: command not found: /bin/shop`, "warning");
   end();
   t.deepEqual(lines, [
-    `<4>${task("a")}: web.1: no such command\n`,
-    `<4>${task("d")}: shop.1: no such command\n`,
-    `<4>${task("c")}: web.1: no such command (repeated 2 times in 1 min)\n`,
+    `<4>${task("a")}: command not found: /bin/web\n`,
+    `<4>${task("d")}: command not found: /bin/shop\n`,
+    `<4>${task("c")}: command not found: /bin/web (happened 2 more times in 1 min)\n`,
   ]);
 });
 
@@ -101,10 +101,10 @@ test("an informational line is always logged, and resets the warnings with the s
   t.deepEqual(lines, [
     "<4>containers: no engine\n",
     "<4>another: goes on\n",
-    "<4>containers: no engine (repeated once in 1 min)\n",
+    "<4>containers: no engine (happened once more in 1 min)\n",
     "<6>containers: an engine is there\n",
     "<4>containers: no engine\n",
-    "<4>containers: no engine (repeated once in 1 min)\n",
+    "<4>containers: no engine (happened once more in 1 min)\n",
     "<6>containers: an engine is there\n",
   ]);
   end();
@@ -115,11 +115,11 @@ test("a lasting warning is repeated hourly, and suppressed counts are flushed at
   for (let second = 0; second <= 7500; second += 30, clock.now += 30_000) log("no disk", "warning");
   t.deepEqual(lines, [
     "<4>no disk\n",
-    "<4>no disk (repeated 119 times in 60 min)\n",
-    "<4>no disk (repeated 120 times in 120 min)\n",
+    "<4>no disk (happened 119 more times in 60 min)\n",
+    "<4>no disk (happened 120 more times in 120 min)\n",
   ]);
   end();
-  t.is(lines.at(-1), "<4>no disk (repeated 11 times in 125 min)\n");
+  t.is(lines.at(-1), "<4>no disk (happened 11 more times in 125 min)\n");
 });
 
 test("no more lines are remembered than a thousand", (t) => {

@@ -264,7 +264,9 @@ test("handshakes, anonymous connections and connections per node are limited, wh
   await bed.until(() => bed.server.counts.nodes === 2);
   await untilClosed(await tls(bed.port, certificate));
   t.is(bed.server.counts.refused.perNode, 1);
-  t.true(bed.logged.some((line) => line.includes(`from ${WORKER} was refused (perNode`)));
+  t.true(
+    bed.logged.some((line) => line.includes(`from ${WORKER} was refused, because that node has too many connections`)),
+  );
 
   t.true(await serves(bed));
   for (const socket of [...nobody, ...greedy]) socket.destroy();

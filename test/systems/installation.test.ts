@@ -7,7 +7,8 @@ import { builtPackage } from "./package.js";
 const RELEASES: Readonly<Record<Release, string>> = { bookworm: "12", trixie: "13" };
 const WARNINGS = "journalctl --quiet --boot --priority=warning --unit=tswarmd --unit=tswarm-manager";
 /** In an emulated machine the agent's first start takes over a minute, which is longer than the dispatcher and the agent wait for each other. */
-const SLOW_START = /^.*(is down: heartbeat failure|timed out waiting for the dispatcher; retrying in \d+ ms)\n/gm;
+const SLOW_START =
+  /^.*(is down: heartbeat failure|the manager did not answer in time; tswarmd tries again in \d+ ms)\n/gm;
 
 for (const [release, version] of Object.entries(RELEASES) as [Release, string][]) {
   test.serial(

@@ -7,6 +7,7 @@ import { type ClientDuplexStream, status } from "@grpc/grpc-js";
 import type { AgentMessage, ManagerMessage } from "../../api/generated/tswarm/v1/link.js";
 import type { Log } from "../../log/log.js";
 import type { CallConnection, CallServer } from "../calls/call-server.js";
+import { connectionLine } from "../session/connection-line.js";
 import type { RelayDirectory } from "./relay-directory.js";
 
 /** How the use of a manager failed. */
@@ -111,7 +112,8 @@ export class LinkClient {
       if (this.#stopped) return;
       // An unreachable manager is tried again and again, so only the end of an established link is logged.
       if (answered) {
-        log(`lost the connection to the manager at ${link.address}: ${reason}`, "warning");
+        const effect = `this node lost the connection to the manager at ${link.address}`;
+        log(connectionLine(effect, reason, "tswarmd reconnects by itself"), "warning");
         this.#disconnectedAtMs = performance.now();
       }
       this.#current = undefined;

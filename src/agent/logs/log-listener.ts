@@ -9,6 +9,7 @@ import type { Log } from "../../log/log.js";
 import { callUnary } from "../../rpc/client-call.js";
 import { backOffMs } from "../retry-backoff.js";
 import type { TaskLogs } from "../runtime/task-logs.js";
+import { connectionLine } from "../session/connection-line.js";
 import { openPublisher } from "./log-publisher.js";
 import { LogSubscription } from "./log-subscription.js";
 
@@ -91,8 +92,10 @@ export class LogListener {
       if (this.#stop.signal.aborted) return;
       const isUnimplemented = (failure as Partial<ServiceError>).code === status.UNIMPLEMENTED;
       attempt = clock.steady() - begunMs > STABLE_MS ? 0 : attempt + 1;
-      if (attempt === WARN_AFTER_FAILURES)
-        log(`this node's task logs are temporarily unavailable: ${failure.message}`, "warning");
+      if (attempt === WARN_AFTER_FAILURES) {
+        const effect = "this node cannot send the logs of its tasks to a manager";
+        log(connectionLine(effect, failure.message, "tswarmd keeps trying"), "warning");
+      }
       // After a move the next attempt follows at once; otherwise it waits for a random time.
       const pauseMs = isUnimplemented ? UNIMPLEMENTED_RETRY_MS : backOffMs(attempt, random()) + random() * JITTER_MS;
       if (!this.#move.signal.aborted) await clock.pause(pauseMs, this.#move.signal);

@@ -83,12 +83,19 @@ export class TaskSandboxes {
         (isEncrypted && place === ENCRYPTION),
     );
     if (problems.length > 0) {
-      throw new TaskError(
-        `cannot create the sandbox of ${local.name}: ${problems.map((one) => one.text).join("; ")}`,
-        false,
-      );
+      const causes = problems.map(({ text }) => this.#withNames(text, local.id));
+      throw new TaskError(`cannot set up networking: ${causes.join("; ")}`, false);
     }
     await this.addNames(local);
+  }
+
+  /** The data plane knows sandboxes only by their ids. This leaves out the task's own, and names the others. */
+  #withNames(text: string, ownId: string): string {
+    return text.replace(/\bsandbox (\w+)(?:: eth\d+)?(: )?/g, (words, id: string, colon: string | undefined) => {
+      if (id === ownId && colon) return "";
+      const name = this.#records.stored.get(id)?.task.name;
+      return name ? `${name} on this node${colon ?? ""}` : words;
+    });
   }
 
   resolverFiles(task: Task, local: LocalTask | undefined): Pick<TaskSandbox, "resolvConf" | "hosts"> {

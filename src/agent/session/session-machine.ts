@@ -7,11 +7,9 @@
 import type { SessionMessage } from "../../api/generated/docker/swarmkit/v1/dispatcher.js";
 import type { TaskStatus } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { backOffMs, MAX_RETRY_BACKOFF_MS } from "../retry-backoff.js";
+import { connectionLine } from "./connection-line.js";
 import type { SessionFailure } from "./dispatcher-transport.js";
 import { type StatusBatch, StatusQueue } from "./status-queue.js";
-
-/** Docker's words for a lost quorum, where our managers follow them with the particulars. */
-const GENERAL_QUORUM_ADVICE = /^.*The swarm does not have a leader\..*? half of the managers are online\.(?= )/;
 
 export type SessionInput =
   | { readonly kind: "start" }
@@ -183,7 +181,7 @@ export class SessionMachine {
     const deliver: SessionCommand = { kind: "deliver", message };
     if (this.#phase.kind === "registered") return [deliver];
     if (this.#phase.kind !== "opening") return [];
-    if (message.sessionId === "") return this.#broken(nowMs, "the dispatcher sent no session ID");
+    if (message.sessionId === "") return this.#broken(nowMs, "the manager sent no session ID");
     this.#sessionId = message.sessionId;
     this.#phase = {
       kind: "registered",
@@ -216,10 +214,10 @@ export class SessionMachine {
     }
     const maxBackoffMs = this.#isFastRetry(nowMs) ? FAST_RETRY_MAX_BACKOFF_MS : MAX_RETRY_BACKOFF_MS;
     const pauseMs = backOffMs(this.#failures++, this.#random(), maxBackoffMs);
+    const effect = `this node ${this.registered ? "lost the connection to the manager" : "cannot connect to a manager"}`;
     const commands = this.#close({ silent });
     this.#phase = { kind: "pausing", untilMs: nowMs + pauseMs };
-    const cause = reason.replace(GENERAL_QUORUM_ADVICE, "the cluster has no leader.").replace(/\.$/, "");
-    const line = `session with the dispatcher ended: ${cause}; retrying in ${Math.round(pauseMs)} ms`;
+    const line = connectionLine(effect, reason, `tswarmd tries again in ${Math.round(pauseMs)} ms`);
     return [...commands, { kind: "log", line }];
   }
 
@@ -257,7 +255,7 @@ export class SessionMachine {
       case "pausing":
         return nowMs >= this.#phase.untilMs ? this.#open(nowMs) : [];
       case "opening":
-        return nowMs >= this.#phase.deadlineMs ? this.#broken(nowMs, "timed out waiting for the dispatcher", true) : [];
+        return nowMs >= this.#phase.deadlineMs ? this.#broken(nowMs, "the manager did not answer in time", true) : [];
       case "registered":
         if (nowMs >= (this.#phase.describeAtMs ?? Number.POSITIVE_INFINITY)) return this.#descriptionChanged(nowMs);
         return [...this.#heartbeat(nowMs), ...this.#send(nowMs)];

@@ -113,10 +113,7 @@ export class NodeTraffic {
     this.#drift.refused(problems, (place) => place === INGRESS_SANDBOX || names.has(place), nowMs);
     if (repairs.length === 0) return;
     const text = this.#drift.repaired(repairs, (id) => names.get(id) ?? id, nowMs);
-    log(
-      `repaired drift: the kernel's network settings differed from what tswarm had set, so tswarm corrected ${text}`,
-      "warning",
-    );
+    log(`restored network settings that were missing or changed in the kernel: ${text}`, "warning");
     relay.reportDrift({ text, isRepaired: true, ageMs: 0, sandboxId: "" });
   }
 

@@ -9,11 +9,11 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { aborted } from "../../async/timeout.js";
-import { withoutValues } from "../../model/secrets/hidden-values.js";
 import { type Failure, uncertainEnd, writeFailure } from "../../model/status/task-failure.js";
 import { plainStep } from "../../model/status/task-report.js";
 import { backOffMs, MAX_RETRY_BACKOFF_MS } from "../retry-backoff.js";
 import { PreparationLostError, type TaskController, TaskError } from "../runtime/contract.js";
+import { failureLine } from "./failure-line.js";
 import { INTERRUPTED, runSteps } from "./life-step.js";
 import { ManagedTask, type StepsOf } from "./managed-task.js";
 import { RetryTimeout } from "./retry-timeout.js";
@@ -146,10 +146,11 @@ export class TaskManager {
       if (task.isDetached) return INTERRUPTED;
       if (error instanceof PreparationLostError) task.note("lose-preparation");
       const failure = failureOf(error);
+      const kind = error instanceof TaskError && error.fatal ? "fatal" : "temporary";
       // Retries often fail for the same reason again and again, which is logged only once.
-      const line = `task ${this.task.id}: ${call} failed: ${withoutValues((error as Error).message, this.task.spec)}`;
+      const line = failureLine(this.task, call, kind, (error as Error).message);
       if (writeFailure(failure) !== this.task.status?.err) this.#deps.log(line, "warning");
-      return { kind: error instanceof TaskError && error.fatal ? "fatal" : "temporary", failure };
+      return { kind, failure };
     }
   }
 

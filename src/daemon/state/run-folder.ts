@@ -23,6 +23,10 @@ export function runFolder(nodeId: string): string {
   return join(RUNTIME_FOLDER, nodeId.slice(0, 8));
 }
 
+function onDiskText(folder: string, cause: string): string {
+  return `the environment variables of tasks are written to disk, in ${folder}; tasks work as usual; to keep the variables in memory, mount a tmpfs at /run on the host; tswarmd could not mount one itself (${cause})`;
+}
+
 /** Creates the folder. @throws the error of mkdir */
 export function openRunFolder(nodeId: string, log: Log): string {
   const folder = runFolder(nodeId);
@@ -33,16 +37,10 @@ export function openRunFolder(nodeId: string, log: Log): string {
     mount("tswarm", folder, "tmpfs", MS_NOSUID | MS_NODEV | MS_NOEXEC, "mode=0700");
     if (!isSeenByHost(folder)) {
       umount2(folder, MNT_DETACH | UMOUNT_NOFOLLOW);
-      log(
-        `cannot keep ${folder} in memory, because tswarmd runs in a private mount namespace; tasks work as usual, but their environment variables are written to disk; to avoid that, mount a tmpfs at /run on the host`,
-        "warning",
-      );
+      log(onDiskText(folder, "it runs in a private mount namespace"), "warning");
     }
   } catch (error) {
-    log(
-      `cannot mount a tmpfs at ${folder}: ${(error as Error).message}; tasks work as usual, but their environment variables are written to disk; to avoid that, mount a tmpfs at /run on the host`,
-      "warning",
-    );
+    log(onDiskText(folder, (error as Error).message), "warning");
   }
   return folder;
 }

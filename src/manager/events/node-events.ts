@@ -28,8 +28,9 @@ export function nodeUpdate(before: Node, node: Node): NewEvent | undefined {
   const phrases = [
     changes.length > 0 && `updated${changesText(changes)}`,
     "state.new" in facts && stateText(before, node, now),
-    facts["brokenpath.new"] ? `has a broken path: ${facts["brokenpath.new"]}` : undefined,
-    facts["brokenpath.new"] === "" && "has no broken path any more",
+    facts["brokenpath.new"] &&
+      `has an overlay network problem: ${facts["brokenpath.new"]} (check the firewalls between these nodes)`,
+    facts["brokenpath.new"] === "" && "no longer has an overlay network problem",
     facts["disks.new"] && `reports that ${facts["disks.new"]}`,
     facts["disks.new"] === "" && "reports that its disks have recovered",
     managerText(facts, now),
@@ -51,7 +52,13 @@ export function leaderElection(nodeId: string, term: number, read: StoreReader):
 /** @param what the parts of the kernel's state that had changed, such as "3 packet-filter rules" */
 export function driftRepair(nodeId: string, what: string, read: StoreReader): NewEvent {
   const node = read.get("node", nodeId) ?? nodeId;
-  return { ...event(node, "repair", ` repaired drift: ${what}`, { reason: what }), warning: true };
+  // The examples in parentheses are in the kernel's terms. They stay in the attribute, and in the node's own log.
+  const counts = what
+    .replace(/ \(.*?(?:\)(?=; )|$)/g, "")
+    .replace(/links?, routes? or (?=setting)/g, "interface or route ")
+    .replaceAll("; ", ", ");
+  const text = ` restored network settings that were missing or changed (${counts})`;
+  return { ...event(node, "repair", text, { reason: what }), warning: true };
 }
 
 function stateText(before: Node, { status }: Node, { state }: Facts): string {

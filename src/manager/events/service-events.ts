@@ -6,9 +6,19 @@ import type { FieldChange } from "../../api/generated/tswarm/v1/history.js";
 import { changedFacts, serviceFacts } from "../../model/history/event-attributes.js";
 import { specChanges } from "../../model/history/spec-changes.js";
 import { asWritten } from "../../model/images/service-images.js";
+import { taskLabel } from "../../model/labels/task-label.js";
 import { isScheduled } from "../../model/schedules/labels.js";
 import { stepValues } from "../../model/secrets/hidden-values.js";
-import { quoteOf, readUpdate, requestText, writeUpdate } from "../../model/status/update-report.js";
+import {
+  notesText,
+  quoteOf,
+  readUpdate,
+  requestText,
+  type UpdateReport,
+  writeUpdate,
+} from "../../model/status/update-report.js";
+import { causeClauses } from "../../model/status/update-wording.js";
+import { NO_PASSING_TASK } from "../../model/updates/awaited-checks.js";
 import { containerOf } from "../../model/workload.js";
 import type { NewEvent } from "../../store/cause.js";
 import type { StoreEvent } from "../../store/change.js";
@@ -21,6 +31,12 @@ const FAILED_STATES: readonly (UpdateState | undefined)[] = [
   UpdateState.ROLLBACK_STARTED,
   UpdateState.ROLLBACK_PAUSED,
 ];
+
+const FAILURES: Partial<Record<UpdateReport["kind"], readonly [subject: string, outcome: string]>> = {
+  paused: ["update", "was paused"],
+  "rolled-back": ["update", "is being rolled back"],
+  "rollback-paused": ["rollback", "was paused"],
+};
 
 /** Lists the changed fields of a service, with the names of its networks. */
 export function serviceChanges(
@@ -108,11 +124,36 @@ export function serviceUpdate(
   const { attributes, ...plain } = event(service, "update", text);
   const facts = changedFacts(serviceFacts(shown(before)), serviceFacts(shown(service)));
   const warning = isProgress && FAILED_STATES.includes(service.updateStatus?.state);
-  return { ...plain, attributes: { ...attributes, ...facts }, changes, warning };
+  const message = (warning && failureText(before, service, read)) || plain.message;
+  return { ...plain, message, attributes: { ...attributes, ...facts }, changes, warning };
 }
 
 function shown(service: Service): Service {
   return { ...service, spec: service.spec && asWritten(service.spec) };
+}
+
+/**
+ * Says that an update has failed, why, and what follows; undefined if the status has no known cause.
+ * @param before has the specification that was tried
+ */
+function failureText({ spec }: Service, { updateStatus }: Service, read: StoreReader): string | undefined {
+  const report = readUpdate(updateStatus);
+  const { cause, obstacle } = report;
+  const failure = FAILURES[report.kind];
+  if (!failure || !cause || cause.kind === "other") return undefined;
+  const name = spec?.annotations?.name ?? "";
+  const findTask = (id: string) => {
+    const task = read.get("task", id);
+    return task && { place: taskText(task, read), reason: taskError(task, read).replace(`${taskLabel(task)}: `, "") };
+  };
+  const clauses = causeClauses(cause, findTask, (text) => scrubbed(text, spec?.task, name, read, stepValues(spec)));
+  const notes =
+    obstacle?.kind === "cannot-run" && obstacle.text === NO_PASSING_TASK
+      ? `; there is no automatic rollback, because the new version may be migrating its data; to see what to do, run "tsctl why ${name}"`
+      : notesText(report);
+  const job = cause.logsOf ?? cause.blocker?.job;
+  const hint = job ? `; to see the step's log, run "tsctl service logs ${job}"` : "";
+  return `the ${failure[0]} of service "${name}" ${failure[1]}; ${clauses.join("; ")}${notes}${hint}`;
 }
 
 /** Returns the status of an update, with a task's name and error in place of its id. @param before has the specification that was tried */

@@ -11,6 +11,7 @@ import { nodeMatches, parseConstraints } from "../../model/constraint.js";
 import { taskAction, taskAttributes } from "../../model/history/event-attributes.js";
 import { taskLabel } from "../../model/labels/task-label.js";
 import { isDown } from "../../model/nodes/node-state.js";
+import { withPlainEnds } from "../../model/status/failure-reasons.js";
 import { whyNotRestarted } from "../../model/status/task-facts.js";
 import type { NewEvent } from "../../store/cause.js";
 import { type StoreReader, taskSlotKey } from "../../store/tables.js";
@@ -131,7 +132,7 @@ function taskEvent({ task, previous }: Update, { action, reason }: TaskAction, r
     nodeId,
     warning: WARNINGS.has(action),
     attributes: { ...taskAttributes(task, taskLabel(task), error), ...(reason && { reason }) },
-    message: `${isSpare ? "replacement " : ""}task ${taskText(task, read)} ${phrase}${why ? `: ${why}` : ""}${remark}`,
+    message: `${isSpare ? "replacement " : ""}task ${taskText(task, read)} ${phrase}${why ? `: ${withPlainEnds(why)}` : ""}${remark}`,
   };
 }
 

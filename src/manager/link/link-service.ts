@@ -196,8 +196,12 @@ export class LinkService {
     return this.#options.store.view((read) => storedRows(read, nodeId, this.#ingressId));
   }
 
-  /** Takes a node's rows from its agent, because it is down, removed or Docker's. @param mayServe whether its tasks may still run */
-  #nodeLost(nodeId: string, mayServe: boolean): void {
+  /**
+   * Takes a node's rows from its agent, because it is down, removed or Docker's.
+   * @param mayServe whether its tasks may still run
+   * @param reason for the log of that node
+   */
+  #nodeLost(nodeId: string, mayServe: boolean, reason: string): void {
     const { paths } = this.#options;
     const { rows, expected } = this.#machine;
     if (mayServe && !paths?.isSilent(nodeId)) {
@@ -210,12 +214,7 @@ export class LinkService {
     }
     paths?.forget(nodeId);
     // A link that is still open must begin anew, so that its agent publishes all its rows again.
-    this.#close(
-      nodeId,
-      unavailable(
-        `the leader closed the connection, because node ${nodeId} is marked down or runs Docker; if the node runs tswarm, its agent connects again by itself`,
-      ),
-    );
+    this.#close(nodeId, unavailable(reason));
   }
 
   #handleEvent(event: StoreEvent): void {
@@ -233,10 +232,13 @@ export class LinkService {
       this.#refused?.nodeChanged(event);
       const { object: node, previous } = event;
       // A node that returns to Docker keeps its id and its addresses, and gossips rows of its own for them.
-      if (event.action === "remove" || (isDockerNode(node.description) && !isDockerNode(previous?.description))) {
-        this.#nodeLost(node.id, false);
+      const isDockerNow = isDockerNode(node.description) && !isDockerNode(previous?.description);
+      if (event.action === "remove") {
+        this.#nodeLost(node.id, false, "this node was removed from the cluster");
+      } else if (isDockerNow) {
+        this.#nodeLost(node.id, false, "Docker has connected to the leader with this node's ID");
       } else if (isDown(node) && !isDown(previous)) {
-        this.#nodeLost(node.id, true);
+        this.#nodeLost(node.id, true, "the leader has marked this node as down");
       } else if (previous?.attachments !== node.attachments && this.#links.has(node.id)) {
         this.#staleScopes.add(node.id);
       }

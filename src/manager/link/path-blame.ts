@@ -42,7 +42,11 @@ export function blamePaths(survey: PathSurvey): NotesByNode {
     for (const [id, rank] of ranks) {
       const from = [...peers.get(id)!].filter((peer) => ranks.get(peer)! < rank).map((peer) => names.get(peer)!);
       if (from.length === 0) continue;
-      getOrAdd(notes, id, () => []).push({ text: pathNote(names.get(id)!, from.sort(), packets), packets });
+      // Two nodes may have the same name, as when a host has joined again.
+      getOrAdd(notes, id, () => []).push({
+        text: pathNote(names.get(id)!, [...new Set(from)].sort(), packets),
+        packets,
+      });
     }
   }
   return notes;

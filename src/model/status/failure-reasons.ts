@@ -34,6 +34,16 @@ export const OUTSIDE_ENDS = {
   hostShuttingDown: "its host is shutting down",
 } as const;
 
+/** Rewords those of the {@link OUTSIDE_ENDS} that are easy to misread, for logs and events. A status keeps its words. */
+export function withPlainEnds(text: string): string {
+  return text
+    .replace(OUTSIDE_ENDS.processGone, "its process no longer exists")
+    .replace(
+      OUTSIDE_ENDS.engineStopped,
+      "the Docker Engine stopped, which ended the container; to keep containers running next time, enable live-restore in daemon.json",
+    );
+}
+
 /** Explains the end of a task whose process has ended unseen by its engine. */
 export function unknownExitText(socketPath: string): string {
   return `the Docker Engine at ${socketPath} does not answer: the process has ended, and its exit status is unknown`;

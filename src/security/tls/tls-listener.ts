@@ -50,6 +50,23 @@ export const DEFAULT_LISTENER_TIMES: ListenerTimeouts = {
 /** The reason why a connection was rejected. */
 export type Refusal = Limit | "handshake" | "handshakeTimeout" | "certificate" | "protocol" | "noIdentity";
 
+/** What the log says of a connection. */
+const OUTCOMES: Readonly<Record<Refusal, string>> = {
+  total: "was refused, because too many connections are open",
+  handshakes: "was refused, because too many TLS handshakes are in progress",
+  handshakesPerAddress: "was refused, because that address has too many TLS handshakes in progress",
+  anonymous: "was refused, because too many connections without a certificate are open",
+  anonymousPerAddress: "was refused, because that address has too many connections without a certificate",
+  perNode: "was refused, because that node has too many connections",
+  handshake: "failed during the TLS handshake",
+  handshakeTimeout: "was closed, because its TLS handshake took too long",
+  certificate: "was refused because of its certificate",
+  protocol: "was refused, because the client does not use HTTP/2",
+  noIdentity: "was refused, because this node has no certificate yet",
+};
+/** Node's error for a client that disconnects during the handshake. */
+const HUNG_UP = "socket hang up";
+
 export interface TlsListenerOptions {
   readonly identity: TlsIdentity;
   /** Called with each connection that was admitted. @param certificate the subject of a verified peer */
@@ -278,8 +295,10 @@ export class TlsListener {
     const last = this.#logged.get(refusal);
     if (last !== undefined && now - last < LOG_INTERVAL_MS) return;
     this.#logged.set(refusal, now);
+    const cause = why && why !== HUNG_UP ? `: ${why}` : "";
+    const outcome = why === HUNG_UP ? "was closed by the client during the TLS handshake" : OUTCOMES[refusal];
     this.#options.log(
-      `a connection from ${who ?? "a client whose address could not be determined"} was refused (${refusal}${why ? `: ${why}` : ""}; refusals of this kind so far: ${count})`,
+      `a connection from ${who ?? "an unknown address"} ${outcome}${cause} (${count} of this kind so far)`,
       "warning",
     );
   }

@@ -86,7 +86,7 @@ test("the node's log has neither the output of a check nor a task's environment 
   const runtime = processRuntime(ProcessSpec.fromPartial({ env: ["PASSWORD=swordfish"] }));
   worker.apply(incremental("1", "2", [assignedTask("two", { spec: { runtime } })]));
   await journal.seen("REJECTED two");
-  t.regex(logged.join("\n"), /the last exited with status 4$.*prepare failed: cannot mount with \(hidden\)$/ms);
+  t.regex(logged.join("\n"), /the last exited with status 4$.*cannot start: cannot mount with \(hidden\)$/ms);
   t.notRegex(logged.join("\n"), /swordfish/);
 });
 

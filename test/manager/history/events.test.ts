@@ -73,11 +73,15 @@ const CASES: readonly (readonly [title: string, steps: readonly Step[], ...event
   ["a node goes down", [nodeIs(NodeState.DOWN, "heartbeat failure")], "!update: node h1 is down: heartbeat failure"],
   ["a node returns", [nodeIs(NodeState.DOWN), nodeIs(NodeState.READY)], "update: node h1 is ready again"],
   ["a node connects again", [nodeIs(NodeState.READY)]],
-  ["a path breaks", [nodeIs(NodeState.READY, BROKEN)], `!update: node h1 has a broken path: ${BROKEN}`],
+  [
+    "a path breaks",
+    [nodeIs(NodeState.READY, BROKEN)],
+    `!update: node h1 has an overlay network problem: ${BROKEN} (check the firewalls between these nodes)`,
+  ],
   [
     "a path is back",
     [nodeIs(NodeState.READY, BROKEN), nodeIs(NodeState.READY)],
-    "update: node h1 has no broken path any more",
+    "update: node h1 no longer has an overlay network problem",
   ],
   ["alice drains a node", [drain], "update: node h1 updated: availability active → drain"],
   ["alice removes a node", [(tx) => tx.remove("node", "n1")], "remove: node h1 removed"],
@@ -96,7 +100,7 @@ const CASES: readonly (readonly [title: string, steps: readonly Step[], ...event
   [
     "an update is paused",
     [taskIs(TaskState.FAILED, "exit 1"), updateIs(UpdateState.PAUSED, `update paused ${FAILURE}`)],
-    "!update: service web: update paused due to failure or early termination of task web.1 on h1 (exit 1)",
+    '!update: the update of service "web" was paused; task web.1 on h1 failed: exit 1',
   ],
   [
     "an update is rolled back",
@@ -241,7 +245,14 @@ test("an event is recorded that changes no object", async (t) => {
     (read) => driftRepair("n1", "2 links", read),
     (line) => t.fail(line),
   );
-  t.like(world.events, [{ action: "repair", nodeId: "n1", message: "node h1 repaired drift: 2 links", warning: true }]);
+  t.like(world.events, [
+    {
+      action: "repair",
+      nodeId: "n1",
+      message: "node h1 restored network settings that were missing or changed (2 links)",
+      warning: true,
+    },
+  ]);
 });
 
 test("the first events of a node get its name once that is known", async (t) => {

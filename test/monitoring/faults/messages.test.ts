@@ -20,7 +20,10 @@ const FAULTS: readonly Fault[] = [
     problem: /^service web: its update has failed, and was rolled back: .*exits with status 3/,
     command: /^tsctl events .*service=web$/,
     async helps(command, cluster, t) {
-      t.regex(cluster.control(words(command).slice(1)), /update rolled back due to failure/);
+      t.regex(
+        cluster.control(words(command).slice(1)),
+        /the update of service "web" is being rolled back; .*task .*failed/,
+      );
       for (const line of ["why", "why web"])
         t.regex(cluster.control(words(line)), /Silenced: no notifications until .*\(reason:\s+"known/);
     },
