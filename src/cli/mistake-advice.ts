@@ -43,8 +43,20 @@ const PLAIN_WORDS: readonly (readonly [RegExp, string])[] = [
     'is in use by $1, in the setting basic-auth; to list the policies, run "tsctl ingress policy ls"',
   ],
   [
-    /(volume \S+) would share a node with another member of its service/g,
-    "each node that could take $1 already has another replica of the same service",
+    /(volume \S+) would share a node with another member of its service \((node \S+) has ((?:[^()]|\([^()]*\))*)\)/g,
+    "no other node can take $1 ($2 already has the replica $3); tswarm keeps the replicas of a service on separate nodes, so that one failed node cannot destroy the data of two replicas",
+  ],
+  [
+    /(?<=^|^nothing was changed: |^(?:nothing was changed: )?service \S+: )(service|network|secret|config) ([0-9a-z]{25}) not found(?=$|; )/,
+    "a $1 that this command needs was not found, and was probably removed while the command was running; the ID of that $1 was $2; check what was removed, and then run the command again",
+  ],
+  [
+    /failed to start: no suitable node \(missing plugin on \d+ nodes?\): no node runs containers: /g,
+    "failed to start, because no node can run containers; ",
+  ],
+  [
+    /^the command was aborted: connection dropped.*/,
+    "the command was aborted, because the connection to the manager was lost; the command's exit status is unknown; this happens when the manager stops, the network fails, or your client certificate is revoked",
   ],
   [
     /^the leader has changed$/,
@@ -70,7 +82,8 @@ export async function withMistakeAdvice(message: string, listNames: ListNames): 
   // The objects of a stack are often typed without its name.
   const isMeant = (name: string): boolean => isNear(typed, name) || isNear(typed, name.slice(name.indexOf("_") + 1));
   const meant = [...names].filter((name) => name !== typed && isMeant(name)).sort();
-  if (meant.length > 0) return `${message}; did you mean ${meant.slice(0, MAX_SUGGESTED).join(" or ")}?`;
+  const suggested = meant.slice(0, MAX_SUGGESTED).map((name) => `"${name}"`);
+  if (suggested.length > 0) return `${message}; did you mean ${suggested.join(" or ")}?`;
   return [message, ...kinds.map((kind) => `to list the ${kind}s, run "tsctl ${kind} ls"`)].join("; ");
 }
 

@@ -12,12 +12,14 @@ export function outdatesState(held: HeldService, mayChangeSecrets: boolean): boo
 
 /** Explains how the services of these names can be newer than both the cluster's state and the user's files. */
 export function oldFilesCause(names: string): string {
-  return `the cluster was recovered from an old copy of its state, such as a backup; meanwhile ${names} kept running, with settings that were deployed after that copy was made; your files still have the settings of the old copy`;
+  return `the cluster was recovered from an old copy of its state, such as a backup; the running tasks of ${names} have newer settings than that copy, and these files would undo those settings`;
 }
 
 /** Names a hold and the ways out of it. @param outcome what has become of the request, such as "nothing was changed" */
 export function holdText({ name, stack, isOfProject }: HeldService, outcome: string): string {
-  const release = `accept the recovered settings with "${tsctl("recovery release", stack || name)}"`;
-  const deploy = stack && `deploy your newest files with "tsctl ${isOfProject ? "up" : "stack deploy"}", or `;
-  return `${outcome}, because service ${name} has been on hold since the cluster was recovered; tswarm does not change the tasks of a service on hold, because they may be newer than the recovered settings; see "tsctl why" for details; to end the hold, ${deploy}${release}`;
+  const release = `to end the hold and accept the old settings, run "${tsctl("recovery release", stack || name)}"`;
+  const deploy =
+    stack &&
+    `a deployment of your newest files with "tsctl ${isOfProject ? "up" : "stack deploy"}" ends the hold and keeps your newest settings; `;
+  return `${outcome}, because service ${name} has been on hold since the cluster was recovered; the recovery brought back old settings, and the service may be running with newer ones; tswarm therefore does not change or remove its tasks until you end the hold; ${deploy}${release}; to see the details, run "tsctl why"`;
 }

@@ -111,7 +111,7 @@ test("task stats calls each node once, and reports missing samples", async (t) =
   }));
   const { status, stdout, stderr } = await tsctl(peer, "task", "stats", "--no-stream", "--service", "web");
   t.is(status, 0);
-  t.is(stderr, "tsctl: warning: the usage of some tasks cannot be shown: the task does not run\n");
+  t.is(stderr, "tsctl: warning: cannot show the usage of web.2: the task does not run\n");
   t.regex(
     stdout,
     /^NAME {4}NODE {4}CPU % {3}MEM USAGE \/ LIMIT {3}PIDS {3}BLOCK I\/O\nweb\.1 {3}host1 .* 4 .*\nweb\.2 {3}host2 .*-/,

@@ -56,7 +56,8 @@ test("a backup is followed through an election, and says what it has stopped", a
   copying the files: 1MiB of 3MiB
   stopping db for the final pass
   db runs again, after N s
-tsctl: warning: old backups were not removed: the repository is locked
+tsctl: warning: the new backup is complete, but old backups were not removed: the repository is locked
+  The next backup tries to remove them again.
 volume data is backed up to s3 (3MiB)
 `,
   );
@@ -89,7 +90,7 @@ const NO_BACKUP: Readonly<Record<string, readonly [BackupRun | Refusal, RegExp]>
   "is cancelled": [run(Phase.FAILED, { isCanceled: true }), /^tsctl: the backup of volume data was cancelled\n$/],
   "is forgotten": [
     new Refusal(Code.NOT_FOUND, "no such run"),
-    /^tsctl: cannot follow the progress any longer: no such run; the last known state is that the backup /,
+    /^tsctl: the result is unknown, .*"no such run"\); the last report before that was that the backup /,
   ],
 };
 
@@ -161,7 +162,7 @@ test("volume ls and inspect show a failed backup, and work when the leader canno
   t.regex(unknown.stdout, /STATE\nlocal +data /);
   t.regex(
     unknown.stderr,
-    /^tsctl: warning: the state of backups is unknown, because the request to the manager failed: .*broken\n$/,
+    /^tsctl: warning: this output leaves out the state of backups, .*\n {2}The error was ".*broken"\.\n$/,
   );
 });
 

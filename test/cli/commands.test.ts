@@ -179,7 +179,7 @@ test("objects that exist are shown, and missing ones are reported", async (t) =>
   );
   t.is(status, 1);
   t.is(JSON.parse(stdout).length, 1);
-  t.is(stderr, "tsctl: no such node: host9\n  Did you mean host1 or host2?\n");
+  t.is(stderr, 'tsctl: no such node: host9\n  Did you mean "host1" or "host2"?\n');
 });
 
 test("service create sends what was asked, with ids of networks, and waits", async (t) => {

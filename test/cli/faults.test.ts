@@ -267,7 +267,7 @@ test("a service that is removed while it is waited for", async (t) => {
   peer.services = [];
   const outcome = await running.outcome;
   t.is(outcome.status, 1);
-  t.regex(outcome.stderr, /tsctl: service \S+ not found\n$/);
+  t.regex(outcome.stderr, /tsctl: service web was removed while this command was waiting for it\n$/);
 });
 
 test("version succeeds without a daemon and says why there is none", async (t) => {

@@ -19,14 +19,14 @@ const FREE =
 const DETACH = 'for a service of a stack, do that in its Compose file; for another service, run "tsctl service update';
 
 const ADVICE: Readonly<Record<string, string>> = {
-  "no such service: shop_wbe": "; did you mean shop_web?",
-  "no such service or task: wroker": "; did you mean shop_worker?",
-  "no such node: host": "; did you mean host1 or host2?",
-  "no such network: backnd": "; did you mean backend?",
-  "no such volume: date": "; did you mean data?",
+  "no such service: shop_wbe": '; did you mean "shop_web"?',
+  "no such service or task: wroker": '; did you mean "shop_worker"?',
+  "no such node: host": '; did you mean "host1" or "host2"?',
+  "no such network: backnd": '; did you mean "backend"?',
+  "no such volume: date": '; did you mean "data"?',
   "no such volume: data": '; to list the volumes, run "tsctl volume ls"',
-  "no such stack: shoe": "; did you mean shop?",
-  "no such secret: api-key": "; did you mean api_key?",
+  "no such stack: shoe": '; did you mean "shop"?',
+  "no such secret: api-key": '; did you mean "api_key"?',
   "no such config: site": '; to list the configs, run "tsctl config ls"',
   "no such service, task or node: x":
     '; to list the services, run "tsctl service ls"; to list the nodes, run "tsctl node ls"',
@@ -45,6 +45,14 @@ const ADVICE: Readonly<Record<string, string>> = {
 for (const [message, advice] of Object.entries(ADVICE)) {
   test(message, async (t) => t.is(await withMistakeAdvice(message, async (kind) => NAMES[kind]), message + advice));
 }
+
+test("an ID that is not found is explained, also after the name of a service", async (t) => {
+  const id = "jir5mpalt2ozxwfab980icrkp";
+  for (const before of ["", "nothing was changed: service shop_web: "]) {
+    const shown = await withMistakeAdvice(`${before}network ${id} not found`, async () => []);
+    t.regex(shown, new RegExp(`^${before}a network .* probably removed .*${id}; .* run the command again$`));
+  }
+});
 
 const FORMS: Readonly<Record<string, string>> = {
   "volume move data host2": 'if host2 is the node, run "tsctl volume move data --to host2"',

@@ -58,7 +58,7 @@ test("a rollback shows its plan, needs consent, returns all services, and is a r
   for (const command of ["history", "rollback"])
     t.like(await tsctl(`stack ${command} shoe`), {
       status: 1,
-      stderr: "tsctl: no such stack: shoe\n  Did you mean shop?\n",
+      stderr: 'tsctl: no such stack: shoe\n  Did you mean "shop"?\n',
     });
 });
 

@@ -60,7 +60,10 @@ for (const [flags, reason] of [
     t.is(store.view((read) => read.get("node", nodeId(2)))?.spec?.availability, Availability.ACTIVE);
     const drain = await tsctl("node update --availability drain host2");
     t.is(drain.status, 0);
-    t.regex(drain.stderr, /warning: a task of tv will wait for a node, because no node can run the task/);
+    t.regex(
+      drain.stderr,
+      /warning: a task of tv will stay pending after the drain, because no other node can run the task/,
+    );
     t.regex(drain.stderr, reason);
     await isRefused("node retire host2");
   });

@@ -182,7 +182,7 @@ test("--move-volumes leaves a member that could only join a sibling, says so, an
     status: 0,
     stdout: "host1\n",
     stderr:
-      'tsctl: warning: volume rows was not moved off node host1, because each node that could take volume rows already has another replica of the same service (node host2 has db.2); on one node, the data of both replicas could be lost together; the task that uses the volume cannot run until host1 is active again; to move the volume anyway, run "tsctl volume move rows --to NODE"\n',
+      'tsctl: warning: volume rows stays on node host1, because no other node can take volume rows (node host2 already has the replica db.2); tswarm keeps the replicas of a service on separate nodes, so that one failed node cannot destroy the data of two replicas; the task that uses the volume cannot run until host1 is active again; to move the volume anyway, run "tsctl volume move rows --to NODE"\n',
   });
   t.is(availability(t), Availability.DRAIN);
 });
@@ -214,7 +214,7 @@ test("under a leader that cannot plan, retire says so, and does not drain a memb
   t.is(outcome.status, 1);
   t.regex(
     oneLine(outcome.stderr),
-    /warning: only the placement constraints were checked.*\n.*node host2 was not drained, because .*has db.2\); add a node, .*\n$/,
+    /warning: tsctl continues without .*only the placement constraints were checked.*\n.*node host2 was not drained, because .*has the replica db.2\); .*; add a node, .*\n$/,
   );
   t.deepEqual(peer.requests("updateNode"), []);
 });

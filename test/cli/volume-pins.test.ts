@@ -186,7 +186,7 @@ test("changes of a node say what they strand, and succeed", async (t) => {
   );
   t.regex(
     await warnings("rm --force host1"),
-    /^volume idle, .*\nremoving node host1 leaves volume rows behind, so service db .*volume release.*\n.*may still be writing data for services db, web; .*\n$/,
+    /^volume idle, .*\nnode host1 is being removed while volume rows is still on that host, so service db .*volume release.*\n.*may still be writing data for services db, web; .*\n$/,
   );
 });
 

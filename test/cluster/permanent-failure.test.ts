@@ -33,7 +33,7 @@ const rows: readonly (readonly [string, readonly string[], RegExp])[] = [
     ["--mode", "replicated-job", "--restart-condition", "none", "--", "false"],
     /^tsctl: job job does not complete: /m,
   ],
-  ["image", ["--image", "nginx:1.27"], /no node runs containers: /],
+  ["image", ["--image", "nginx:1.27"], /failed to start, because no node can run containers; /],
   // The timeout is also that of each call.
   ["slow", ["--timeout", "4s", "--constraint", "node.labels.disk==ssd", "--", "true"], /did not converge within 4 s/],
 ];

@@ -31,7 +31,10 @@ test("top and the dashboard show a service's use, also of a task that has ended"
       t.true(ended.runningTasks === 0 && ended.memoryBytes.history.some(Boolean));
     }
     t.regex(tsctl("top --timeout 30s").stdout, /^host1 .* \d+%\n(?:.*\n)+web .* 2\dM\/64M +·+[▁-▄]+ +1\n$/m);
-    t.like(tsctl("top wob"), { status: 1, stderr: "tsctl: no such service, task or node: wob\n  Did you mean web?\n" });
+    t.like(tsctl("top wob"), {
+      status: 1,
+      stderr: 'tsctl: no such service, task or node: wob\n  Did you mean "web"?\n',
+    });
 
     await cluster.stopDaemon("host2");
     const partial = tsctl("top --timeout 10s");

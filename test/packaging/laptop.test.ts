@@ -146,7 +146,7 @@ async function logInAsUsers(bed: Bed): Promise<void> {
 
   await fails(bed, "tsctl -s ssh://nosuch@host1 node ls", /^tsctl: nosuch@host1: the SSH login was refused/);
   await fails(bed, "tsctl -s ssh://root@host1:23 node ls", /^tsctl: root@host1:23: connection refused/);
-  await fails(bed, "tsctl -s ssh://root@host1/run/other.sock node ls", /no manager runs on that host/);
+  await fails(bed, "tsctl -s ssh://root@host1/run/other.sock node ls", /no manager runs on host1/);
   await laptop.run(
     `printf 'Host inner\\n HostName ${hosts[1]!.address}\\n User root\\n IdentityFile ~/.ssh/host2.key\\n ProxyJump root@host1\\n RequestTTY force\\n' >>.ssh/config`,
   );

@@ -119,7 +119,12 @@ async function waitForBackup(invocation: Invocation, manager: Connection, starte
         display?.show(now, progress, "");
       });
       if (run.phase === Phase.FAILED) return;
-      const unpruned = run.error === "" ? [] : [`old backups were not removed: ${run.error}`];
+      const unpruned =
+        run.error === ""
+          ? []
+          : [
+              `the new backup is complete, but old backups were not removed: ${run.error}; the next backup tries to remove them again`,
+            ];
       printWarnings(terminal, [...run.warnings, ...unpruned]);
     } catch (error) {
       if (options.signal.aborted || !isComplete(run) || !(error instanceof ClientError)) throw error;

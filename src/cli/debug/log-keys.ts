@@ -42,7 +42,7 @@ export async function openLogKeys(
   } catch (error) {
     if (error instanceof LogLockedError && error.reason === "unlock-key-wrong") {
       throw new CommandError(
-        `${error.message}; pass the key that was valid when this manager last ran with --unlock-key-file; to see the cluster's current key, run "tsctl unlock-key"`,
+        `${error.message}; use --unlock-key-file to pass the key that was valid when this manager last ran; to see the cluster's current key, run "tsctl unlock-key"`,
       );
     }
     if (error instanceof KeyFileError || error instanceof LogLockedError) throw new CommandError(error.message);

@@ -2,10 +2,12 @@
 import type { ProjectVariable } from "../../api/generated/tswarm/v1/project_variables.js";
 import { isVariableName } from "../../model/stacks/variable-names.js";
 import { tsctl } from "../../model/text/shell-quote.js";
+import { RpcError } from "../../operations/connection.js";
 import { NotFoundError } from "../../operations/failure.js";
 import { listVariables, readStoredVariables } from "../../operations/project-variables.js";
+import { Status } from "../../operations/rpc-status.js";
 import type { CommandDefinition } from "../command-maker.js";
-import { UsageError } from "../failure.js";
+import { CommandError, UsageError } from "../failure.js";
 import { addListFlags, printJson, printList } from "../render/list.js";
 import { timeAgo, timestampText } from "../render/time-ago.js";
 import { addProjectFlag, projectArguments, projectName } from "./project.js";
@@ -38,7 +40,14 @@ export const ENV_GET_COMMAND: CommandDefinition = {
     if (!isVariableName(name))
       throw new UsageError("the argument is not a valid variable name; give only the name, such as DB_PASSWORD");
     const project = await projectName(invocation);
-    const { values } = await readStoredVariables(await invocation.connect(), project, { names: [name] });
+    const { values } = await readStoredVariables(await invocation.connect(), project, { names: [name] }).catch(
+      (error: unknown) => {
+        if (!(error instanceof RpcError) || error.code !== Status.PERMISSION_DENIED) throw error;
+        throw new CommandError(
+          `your client certificate is not allowed to see the value of ${name}; the stored values may be passwords, so reading them needs more than read access; the manager answered "${error.message}"; use a certificate with full access`,
+        );
+      },
+    );
     if (!Object.hasOwn(values, name)) {
       const list = tsctl("env ls", ...projectArguments(invocation, project));
       throw new NotFoundError(

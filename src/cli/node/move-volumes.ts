@@ -69,7 +69,7 @@ export async function drainWithVolumes(
   });
   const warnings = [...staying].map(
     ([volume, refusal]) =>
-      `volume ${volume} was not moved off node ${name}, because ${withPlainWords(refusal)}; on one node, the data of both replicas could be lost together; the task that uses the volume cannot run until ${name} is active again; to move the volume anyway, run "tsctl volume move ${volume} --to NODE"`,
+      `volume ${volume} stays on node ${name}, because ${withPlainWords(refusal)}; the task that uses the volume cannot run until ${name} is active again; to move the volume anyway, run "tsctl volume move ${volume} --to NODE"`,
   );
   printWarnings(invocation.terminal, warnings);
 }

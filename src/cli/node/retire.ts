@@ -40,7 +40,7 @@ import { waitForMembers } from "./wait-for-members.js";
 const ASK_TIMEOUT_MS = 3000;
 
 const UNPLANNED =
-  'only the placement constraints were checked; the leader runs an older tswarm, which cannot tell whether other nodes can take all tasks and volumes; to get the full check, run "tsctl upgrade"';
+  'tsctl continues without knowing whether other nodes can take all of this node\'s tasks and volumes; the leader runs an older tswarm that cannot check this, so only the placement constraints were checked; to get the full check, run "tsctl upgrade"';
 
 const retireNode: Action = async (invocation) => {
   const { terminal } = invocation;

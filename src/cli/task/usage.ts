@@ -6,6 +6,7 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskUsageRow } from "../../api/generated/tswarm/v1/access.js";
 import type { Connection } from "../../operations/connection.js";
 import { ClientError } from "../../operations/failure.js";
+import { nameList } from "../../operations/name-list.js";
 import { byName, findService, listTasks, taskName } from "../../operations/objects.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
 import { CommandError, ExitCode } from "../failure.js";
@@ -105,7 +106,10 @@ function display(invocation: Invocation, isOnce: boolean): (views: readonly Usag
     const errors = [...new Set(views.map(({ usage }) => usage.error).filter((error) => error !== ""))].map(visible);
     if (!screen) {
       terminal.write(table);
-      for (const error of errors) printWarnings(terminal, [`the usage of some tasks cannot be shown: ${error}`]);
+      for (const error of errors) {
+        const names = views.filter(({ usage }) => visible(usage.error) === error).map(({ task }) => taskName(task));
+        printWarnings(terminal, [`cannot show the usage of ${nameList(names)}: ${error}`]);
+      }
       return;
     }
     const lines = [...table.trimEnd().split("\n"), ...errors];

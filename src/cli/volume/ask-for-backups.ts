@@ -15,7 +15,9 @@ export async function askForBackups(
     if (!(error instanceof ClientError) || error instanceof CommandError) throw error;
     return {
       overview: undefined,
-      warnings: [`the state of backups is unknown, because the request to the manager failed: ${error.message}`],
+      warnings: [
+        `this output leaves out the state of backups, because tsctl could not get that state from the manager; the error was "${error.message}"`,
+      ],
     };
   }
 }

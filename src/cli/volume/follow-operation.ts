@@ -38,7 +38,7 @@ export async function followOperation<Result>(
     if (interrupt.signal.aborted) throw new CommandError(`stopped waiting: ${outcome()}`, ExitCode.interrupted);
     if (error instanceof RpcError && error.code === Status.NOT_FOUND) {
       throw new CommandError(
-        `cannot follow the progress any longer: ${error.message}; the last known state is that ${outcome()}`,
+        `the result is unknown, because tsctl lost track of the operation (the manager answered "${error.message}"); the last report before that was that ${outcome()}`,
       );
     }
     throw error instanceof ClientError ? new CommandError(`${error.message}; ${outcome()}`) : error;

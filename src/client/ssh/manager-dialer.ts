@@ -159,5 +159,5 @@ function whyNoManager(host: SshSocket, printed: string): string {
     const cause = printed === "ENOTDIR" ? "a part of the path is not a directory" : words;
     return `cannot open the manager's socket ${host.path ?? DEFAULT_CONTROL_SOCKET} on that host (${cause}); check the path of the socket`;
   }
-  return 'no manager runs on that host; to see why, log in to that host and run "tsctl info"';
+  return `no manager runs on ${host.host}; to see why, log in to ${host.host} and run "tsctl info"`;
 }

@@ -104,7 +104,7 @@ export function assess(view: ServiceView): Progress {
 }
 
 export function surplusText(service: string, possible: number, wanted: number): string {
-  return `service ${service} runs only ${possible} of ${wanted} replicas, because its volume may be used by only one server at a time; give each replica its own volume with {{.Task.Slot}} in the name, or run "tsctl service scale ${service}=${possible}"`;
+  return `service ${service} runs only ${possible} of ${wanted} replicas, because its volume may be used by only one replica at a time; give each replica its own volume with {{.Task.Slot}} in the name, or run "tsctl service scale ${service}=${possible}"`;
 }
 
 function checkWarning(service: Service, tasks: readonly Task[]): string | undefined {

@@ -7,11 +7,12 @@ import { mayFinish } from "../../model/stacks/runs-once.js";
 import { describeUpdateFailure } from "../../model/status/update-wording.js";
 import { isUpdating } from "../../model/updates/last-converged.js";
 import { atMostOneSetting, namesVolumes } from "../../model/volumes/volume-use.js";
-import type { Connection } from "../connection.js";
+import { type Connection, unlessStatus } from "../connection.js";
 import { ClientError } from "../failure.js";
 import { listNodes, listTasks, nodeName, serviceName, taskName } from "../objects.js";
 import { withFailover } from "../patient-connection.js";
 import { type PollOptions, poll } from "../poll.js";
+import { Status } from "../rpc-status.js";
 import { assess, endedUpdate, surplusText } from "./assess.js";
 import { progressOf } from "./assess-completed.js";
 import { FailedAttempts } from "./failed-attempts.js";
@@ -106,11 +107,15 @@ async function view(
   nodeNames: Map<string, string>,
 ): Promise<ServiceView> {
   const filters = { serviceIds: [awaited.id] };
-  const [{ service }, all, current] = await Promise.all([
-    connection.call(ControlService.getService, { serviceId: awaited.id, insertDefaults: false }),
+  const [found, all, current] = await Promise.all([
+    unlessStatus(
+      Status.NOT_FOUND,
+      connection.call(ControlService.getService, { serviceId: awaited.id, insertDefaults: false }),
+    ),
     listTasks(connection, filters),
     listTasks(connection, { ...filters, upToDate: true }),
   ]);
+  const service = found?.service;
   if (service === undefined)
     throw new ClientError(`service ${awaited.name} was removed while this command was waiting for it`);
   const tasks = all.filter(({ serviceId }) => serviceId === awaited.id);

@@ -25,7 +25,9 @@ export function askDrainPlan(
 export function drainWarnings(plan: DrainPlan | undefined): readonly string[] {
   const { unplaced = [], ending = [] } = plan ?? {};
   return [
-    ...unplaced.map(({ serviceName, reason }) => `a task of ${serviceName} will wait for a node${waitCause(reason)}`),
+    ...unplaced.map(
+      ({ serviceName, reason }) => `a task of ${serviceName} will stay pending after the drain${waitCause(reason)}`,
+    ),
     ...ending.map(({ serviceName, reason }) => `a task of ${serviceName} will stop and not be replaced: ${reason}`),
   ];
 }
@@ -34,9 +36,11 @@ export function drainWarnings(plan: DrainPlan | undefined): readonly string[] {
 function waitCause(reason: string): string {
   const { kind, objections = [], advice } = readRefusal(reason);
   if (kind !== "no-node") return `: ${reason}`;
-  const shown = objections.filter((one) => !advice || one.kind !== "plugins").map(writeObjection);
+  // A single node that is not available is the drained one.
+  const ofOthers = objections.filter(({ kind, nodes }) => kind !== "ready" || nodes !== 1);
+  const shown = ofOthers.filter((one) => !advice || one.kind !== "plugins").map(writeObjection);
   const counts = shown.length > 0 ? ` (${shown.join(", ")})` : "";
-  return `, because no node can run the task${counts}${advice ? `; ${writeAdvice(advice)}` : ""}`;
+  return `, because no other node can run the task${counts}${advice ? `; ${writeAdvice(advice)}` : ""}`;
 }
 
 /**

@@ -77,8 +77,9 @@ export async function strandedByRemoval(connection: Connection, node: Node): Pro
   const lines = volumeLines(
     held,
     name,
-    (users, volume) => `removing node ${name} leaves ${volume} behind, so ${users} will not start on another node`,
-    `to keep the data, use "tsctl volume move ${argumentFor(held)} --to NODE", which works only while the node is up and in the cluster; to give up the data and start with an empty volume, run "tsctl volume release ${argumentFor(held)}"`,
+    (users, volume) =>
+      `node ${name} is being removed while ${volume} is still on that host, so ${users} will not start on another node`,
+    `the removal deletes no data; to use the data again, join the host to the cluster again, and then run "tsctl volume pin ${argumentFor(held)} --node ${name}"; to give up the data and start with an empty volume, run "tsctl volume release ${argumentFor(held)}"`,
   );
   if (held.length > 0) {
     const backups = (await findBackups(connection))?.restorable?.volumes ?? [];

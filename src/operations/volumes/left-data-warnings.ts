@@ -97,7 +97,7 @@ async function leftBehind(
     const local = bindsOf(service).filter((bind) => found?.includes(bind) ?? true);
     if (local.length === 0) continue;
     lines.push(
-      `service ${serviceName(service)} ${found ? "keeps" : "may keep"} data in ${sourcesText(local)} on node ${name}; on another node, the service starts without that data; the data stays on node ${name}; to use the data again, first bring the service back to that node; then ${remedy(service.spec, local)}`,
+      `service ${serviceName(service)} ${found ? "keeps" : "may keep"} data in ${sourcesText(local)} on node ${name}, and that data does not move with the service; data in a bind mount stays on its node, so the service starts without that data on any other node; the service finds the data again if it returns to ${name}; once the service runs on ${name}, you can ${remedy(service.spec, local)}`,
     );
   }
   const more = lines.length - MAX_LINES;

@@ -296,7 +296,7 @@ test("choosing another copy restarts the task there, whatever its restart policy
   const { world, home, other } = await withDatabase(t, { task: { restart: { condition: Condition.NONE } } });
   world.put(other);
   t.deepEqual(await world.volumes.pins.pin("data", other), [
-    `task db.1 restarts on the chosen node; the data that the task has written stays in the copy on ${home}`,
+    `task db.1 restarts on node ${other}, with the data that is on that node; what the task wrote on ${home} stays there, and is not copied`,
   ]);
   await world.settle();
   t.deepEqual(world.nodesOf("db"), [other]);

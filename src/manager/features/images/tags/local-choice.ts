@@ -80,7 +80,8 @@ export function refusalText(tag: string): string {
 }
 
 export function warningText(tag: string, answer: AskRegistryResponse, choice: Choice, { silent }: LocalSurvey): string {
-  const unknown = silent.length > 0 ? `${listText(silent)} did not report local images` : "no node has it";
+  const unknown =
+    silent.length > 0 ? `it is unknown whether the image is already on ${listText(silent)}` : "no node has it";
   const effect = choice.effect ?? `each node pulls the tag independently (${unknown})`;
   return answer.isDenied
     ? `image ${tag} is not in its registry, so ${effect}`

@@ -49,7 +49,7 @@ export function leftWarnings(change: SpecChange, read: StoreReader): readonly st
     return earlierVolumes(change, read).flatMap((name) => {
       const nodeIds = kept.has(name) ? [] : nodesWithFiles(name, survey, read);
       if (nodeIds.length === 0) return [];
-      return `this service does not mount volume ${name}, which a removed service of the same name used; the data in that volume stays on ${nodesText(nodeIds, read)}`;
+      return `an earlier ${serviceName(service)}, which was removed, used volume ${name}, but the new ${serviceName(service)} does not mount that volume; the data in that volume stays on ${nodesText(nodeIds, read)}`;
     });
   }
   return [
@@ -99,7 +99,8 @@ function strayWarning(
   const left = nodeIds.filter((id) => (holder ? id !== holder : busy.has(id) && !suits(service, id, read)));
   if (left.length > 0) {
     const used = holder ? `only the copy on ${nodesText([holder], read)} stays in use, and ` : "";
-    return `volume ${name} has files on ${nodesText(left, read)}, where no task will use them; ${used}${advice}`;
+    const path = directoryOf(name);
+    return `${path ? `the folder ${path}` : `volume ${name}`} has files on ${nodesText(left, read)}, where no task will use them; ${used}${advice}; if you need those files, copy them by hand`;
   }
   const inUse = before === 0 ? nodeIds : nodeIds.filter((id) => busy.has(id));
   if (holder || after === before || inUse.length <= after) return undefined;

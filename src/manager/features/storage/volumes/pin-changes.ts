@@ -66,8 +66,8 @@ export function pinTo(tx: Transaction, nodeId: string, change: PinChange): reado
   for (const task of users.filter((one) => isReachable(tx, one.nodeId) && isWanted(one))) {
     restartElsewhere(tx, task.id, `its volume ${name} was pinned to ${where}`, random, nowMs);
     warnings.push(
-      `task ${taskLabel(task)} restarts on the chosen node; ` +
-        `the data that the task has written stays in the copy on ${nodeNameOf(tx, task.nodeId)}`,
+      `task ${taskLabel(task)} restarts on ${where}, with the data that is on that node; ` +
+        `what the task wrote on ${nodeNameOf(tx, task.nodeId)} stays there, and is not copied`,
     );
   }
   if (isUnchecked) warnings.push(`${where} runs Docker, which creates volume ${name} empty if it is not there`);

@@ -50,8 +50,8 @@ function surplusWarning({ id, spec }: Service): string | undefined {
   );
   if (replicas < 2 || !volume) return undefined;
   return (
-    `the service will not reach ${replicas} replicas, because only one server at a time may use volume ${directoryOf(volume.name) ?? volume.name}; ` +
-    "the added replicas wait; if the servers replicate, give each its own volume with {{.Task.Slot}} in the name"
+    `the service will not reach ${replicas} replicas, because only one replica at a time may use volume ${directoryOf(volume.name) ?? volume.name}; ` +
+    "the added replicas wait; if your application copies its data between replicas itself, give each replica its own volume, with {{.Task.Slot}} in the volume's name"
   );
 }
 
