@@ -31,11 +31,15 @@ const IN_USE =
   /^(network|secret|config) '?([^\s']+)'? is in use by (?:service|the following services?:) ([^\s;]+(?:, [^\s;]+)*)$/;
 const MAX_SUGGESTED = 3;
 
-/** Each pattern has its replacement. The first is for a name that "ingress convert" has written. */
+/** Each pattern has its replacement. The first two are for names that "ingress convert" has written. */
 const PLAIN_WORDS: readonly (readonly [RegExp, string])[] = [
   [
-    /there is no policy (unconverted-\S+): create it with /g,
-    'the ingress policy $1 does not exist; "tsctl ingress convert" wrote this name in place of a Traefik setting that it could not convert; to create a policy that replaces the setting, run ',
+    /there is no policy (unconverted-traefik-settings): create it with /g,
+    `the ingress policy $1 does not exist; that name is a placeholder from "tsctl ingress convert", which did not find all of Traefik's configuration; convert again with --traefik-file, or create a policy with the access restrictions of that configuration; to create the policy, run `,
+  ],
+  [
+    /there is no policy (unconverted-(\S+)): create it with /g,
+    `the ingress policy $1 does not exist; that name is a placeholder for Traefik's middleware or router "$2", which "tsctl ingress convert" could not convert; create a policy that does the same job, with settings such as allow=10.0.0.0/8 or basic-auth=secret:NAME; to create the policy, run `,
   ],
   [/there is no policy (\S+): create it with /g, "the ingress policy $1 does not exist; to create the policy, run "],
   [

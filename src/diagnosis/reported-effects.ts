@@ -17,7 +17,9 @@ export function foldEffects(reported: readonly Problem[], others: readonly Probl
 function withFailingTasks({ explains: _, ...problem }: Problem, effects: readonly Problem[]): Problem {
   if (effects.length === 0) return problem;
   const isOwn = ({ subject }: Problem) => subject.id === problem.subject.id;
-  const textOf = (one: Problem) => (isOwn(one) ? one.cause : `service ${one.subject.name}: ${one.cause}`);
+  // Without these words, the failure would read like a second cause.
+  const link = problem.kind === "missed-name" ? "as a likely result, " : "";
+  const textOf = (one: Problem) => (isOwn(one) ? link + one.cause : `service ${one.subject.name}: ${one.cause}`);
   const others = effects.flatMap((one) => (isOwn(one) ? [] : one.subject));
   return {
     ...withEffects(problem, effects, textOf),

@@ -92,7 +92,7 @@ test("a write that widens a list warns and is an event, and one that narrows it 
   t.is((await run(`${CREATE} -p 5432:5432 --allow-from 10.0.0.0/24 --allow-to public`)).stderr, "");
   const update = async (flags: string) => (await run(`service update --detach db ${flags}`)).stderr;
   t.is(await update("--allow-from-rm 10.0.0.0/24 --allow-from-add 10.0.0.1"), "");
-  t.regex((await run("service rollback --detach db")).stderr, /allow-from is widened: .* such as 10.0.0.0\n$/);
+  t.regex((await run("service rollback --detach db")).stderr, /allow-from becomes less strict: .* such as 10.0.0.0\n$/);
   t.regex(
     (await run("service inspect --pretty db")).stdout,
     /Allowed clients: +10.0.0.0\/24\nAllowed destinations: +public\n/,
@@ -102,7 +102,7 @@ test("a write that widens a list warns and is an event, and one that narrows it 
   const opened = pages.flatMap(({ events }) => events).filter(({ action, warning }) => action === "open" && warning);
   t.deepEqual(
     opened.map(({ message }) => message.split(": ")[1]),
-    ["label tswarm.allow-from is widened", "label tswarm.allow-to is removed from the service"],
+    ["label tswarm.allow-from becomes less strict", "label tswarm.allow-to is removed from the service"],
   );
   t.is(living().length, 1);
 });
@@ -199,7 +199,7 @@ test("a stack with 10,000 prefixes is deployed, shown briefly, and rolled back w
     [],
   );
   t.regex(texts[0]!, /10.0.0.1,100.128.0.128\/25,100.128.2.128\/25,… \(10001 entries\)/);
-  t.regex(texts.at(-1)!, /allow-from is widened: .* such as 10.0.0.1/);
+  t.regex(texts.at(-1)!, /allow-from becomes less strict: .* such as 10.0.0.1/);
   t.true(labelsOf(cluster, "shop_db")[FROM] === `${LONG},10.0.0.1`);
   t.deepEqual(
     living().map(({ id }) => id),
@@ -261,14 +261,14 @@ test("a write warns of a new name, of a wildcard that ends connections, and of n
     "tsctl: warning: the new tswarm.allow-to of shop_web is stored, but may not be enforced on node host1 yet",
   ]);
   const wildcard = await stderr(deploy(web("*.example:443")));
-  t.regex(wildcard, /allow-to is widened: .* such as \*.example on port 443/);
-  t.regex(wildcard, /ends the open connections .* wildcard \*.example.* after its next DNS lookup of that host/s);
+  t.regex(wildcard, /allow-to becomes less strict: its entry "\*.example:443" /);
+  t.regex(wildcard, /open connections to hosts under \*.example will be cut once.* until the task looks it up again/s);
   const pages = cluster.manager.store.view((read) => CHANGES.pages.all(read));
   t.is(pages.flatMap(({ events }) => events).filter(({ action }) => action === "open").length, 1);
   t.regex(await stderr(deploy(web("*.example:443", { cap_add: ["NET_ADMIN"] }))), /will be blocked, .* NET_ADMIN/);
   const networks = { back: { ipam: { config: [{ subnet: "10.9.0.0/24" }] } } };
   const onOverlay = web("*.example:443", { dns: ["10.9.0.53"], networks: ["back"] });
-  t.regex(await stderr(deploy(onOverlay, "", { networks })), /will be blocked, .* on the service's own networks/);
+  t.regex(await stderr(deploy(onOverlay, "", { networks })), /on the service's own networks, .* will be blocked/);
   t.regex(await stderr(`${CREATE} --network shop_back --dns 10.9.0.53 --allow-to a.example`), /own networks/);
   t.is(await stderr("service update --detach db --label-add a=b"), "");
 });

@@ -117,7 +117,7 @@ const INCIDENTS: Readonly<Record<string, readonly [Incident, RegExp]>> = {
   "an open port": [{}, /^$/],
   "a listed client": [list("203.0.113.0/24"), /^$/],
   "a list for a port that is not published": [list("203.0.113.7:9090"), /^list failed: .* allows nothing: .*port 9090 is not published/],
-  "a stranger": [list("198.51.100.0/24"), /^list failed: .* of web \(entries: 198.51.100.0\/24\) does not allow 203.0.113.7 on port 8080 \| .* --allow-from-add 203.0.113.7:8080 web$/],
+  "a stranger": [list("198.51.100.0/24"), /^list failed: service web has the label tswarm.allow-from=198.51.100.0\/24, which does not allow 203.0.113.7 on port 8080 \| .* --allow-from-add 203.0.113.7:8080 web$/],
   "a family that is not listed": [{ ...list("0.0.0.0/0"), ...SIX }, /^list failed: .*-add '\[2001:db8::7\]:8080' web$/],
   "the node itself": [{ ...list("none"), from: "192.0.2.1", ways: [] }, /^$/],
   "a bad list": [list("office"), /^list failed: the allow list of web is invalid, and allows nothing: label/],

@@ -286,7 +286,7 @@ const INCIDENTS: Readonly<Record<string, readonly [Incident, RegExp]>> = {
   ],
   "a destination that is not listed": [
     { ...outside(REFUSED), ...allowTo("public:80") },
-    /^list failed: the list tswarm.allow-to of web \(entries: public:80\) does not allow 198.51.100.7:443 \|/,
+    /^list failed: service web has the label tswarm.allow-to=public:80, which does not allow 198.51.100.7:443 \|/,
   ],
   "a listed destination that refuses": [{ ...outside(REFUSED), ...allowTo(OUTSIDE) }, /nothing listens there/],
   "a listed and another address of one name": [
@@ -296,7 +296,7 @@ const INCIDENTS: Readonly<Record<string, readonly [Incident, RegExp]>> = {
   "a list, and a service on the same network": [{ results: { all: REFUSED }, ...allowTo("none") }, /^listener failed/],
   "an outside name with none": [
     { ...unknown("api.test"), ...allowTo("none") },
-    /^list failed: api.test is not resolved: .* \(entries: none\) does not allow outside names/,
+    /^list failed: api.test is not resolved: .* tswarm.allow-to=none, which does not allow outside names/,
   ],
   "a name that is not listed, and begins like a service's": [
     { ...unknown("DB.other.test."), ...allowTo("api.test") },
@@ -377,7 +377,7 @@ const INCIDENTS: Readonly<Record<string, readonly [Incident, RegExp]>> = {
   ],
   "a published port whose list lacks the caller's node": [
     { ...AT_NODE, labels: { "tswarm.allow-from": "203.0.113.0/24" } },
-    /^list failed: the list tswarm.allow-from of db .* does not allow 192.0.2.11 on port 15432, the address of the caller's/,
+    /^list failed: service db has the label tswarm.allow-from=.* does not allow 192.0.2.11 on port 15432, the address of the caller's/,
   ],
   "a caller without a task": [{ more: { task: undefined } }, /^connection failed: not tried.* \| tsctl why web$/],
   "a caller without a task, and a wrong port": [

@@ -52,7 +52,7 @@ const CASES: Readonly<
   "a denied path that goes": [
     [create("web", "routes.x.path=/metrics routes.x.deny=true")],
     update("--label-rm tswarm.http.routes.x.path --label-rm tswarm.http.routes.x.deny"),
-    /a\.test\/metrics becomes less protected: it no longer denies requests$/,
+    /a\.test\/metrics becomes less protected: it was blocked .* lifts the block$/,
   ],
   "a protected prefix that becomes an exact path": [
     [create("web", `routes.x.path=/admin routes.x.${PASSWORD}`)],

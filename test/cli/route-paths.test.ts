@@ -55,7 +55,7 @@ test("routes that match one path differently are claimed and shown apart", async
     t.regex((await tsctl(`why ${address}`)).stdout.split("\n")[0]!, summary, address);
   t.regex(
     (await tsctl("why a.test/tmp")).stdout.replace(/\s+/g, " "),
-    /^Address a\.test\/tmp: .* only for other paths\. A route matches \/app and the paths below it\. A route matches only \/app itself\. A route matches all paths that begin with \/app\/admin\. A route matches /,
+    /^Address a\.test\/tmp: .* only for other paths\. Service app has a route for \/app and the paths below it\. Service slash has a route for the exact path \/app\. Service guard has a route for all paths that begin with \/app\/admin\. Service guard has .* final slash is missing/,
   );
   t.notRegex((await tsctl("why guard")).stdout, /no task takes the requests/);
 });

@@ -116,10 +116,10 @@ function checkHistory(t: ExecutionContext, cluster: Cluster): void {
     return (problems as readonly { readonly summary: string }[]).map(({ summary }) => summary).join("\n");
   };
   for (let call = 0; call < 3; call++) t.is(ask(cluster, "web", "get", PRIVATE, 4, 25), REFUSED);
-  t.regex(problems(), new RegExp(`its calls to ${PRIVATE}:25 keep being refused`));
+  t.regex(problems(), new RegExp(`its outgoing traffic to ${PRIVATE}:25 is being blocked`));
   t.notRegex(problems(), new RegExp(STRANGER));
   const ofCluster = cluster.outcome(["why"]).stdout;
-  t.regex(ofCluster.replace(/\s+/g, " "), /web: its calls to .* keep being refused/);
+  t.regex(ofCluster.replace(/\s+/g, " "), /web: its outgoing traffic to .* is being blocked/);
   t.notRegex(ofCluster, new RegExp(STRANGER));
   const metrics = cluster.run("host1", ["curl", "--silent", "--max-time", "10", `${METRICS}/metrics`]);
   for (const list of ["allow-from", "allow-to"]) {

@@ -43,7 +43,7 @@ export const BOUND_ADDRESSES: Fault = {
     cluster.control(["network", "create", "bound"]);
     for (const server of SERVERS) create(cluster, server);
   },
-  problem: /^service overlay: .*connections are refused: .*"hostname -i".* has to listen on 0.0.0.0/,
+  problem: /^service overlay: .*connections are refused: .*does not listen on 0.0.0.0.* to a single address/,
   command: /^tsctl service inspect overlay$/,
   async helps(_, cluster, t) {
     for (const { name, base, ports, refused } of SERVERS) {

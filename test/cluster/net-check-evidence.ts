@@ -158,14 +158,14 @@ async function withLists(t: ExecutionContext, cluster: Cluster): Promise<void> {
     last(`${CLIENT}:443`),
   ]);
   t.like(mesh, { status: 0 }, mesh.stdout);
-  const refused = "1 list failed: the list tswarm.allow-from of web (entries: 203.0.113.8) does not allow";
+  const refused = "1 list failed: service web has the label tswarm.allow-from=203.0.113.8, which does not allow";
   t.deepEqual(
     [client, listed, node, outside],
     [
       [`${refused} ${CLIENT} on port 8080`, false],
       WORKS,
       `${refused} ${cluster.host("host2").address} on port 8080, the address of the caller's node`,
-      `1 list failed: the list tswarm.allow-to of web (entries: ${port}) does not allow ${CLIENT}:443`,
+      `1 list failed: service web has the label tswarm.allow-to=${port}, which does not allow ${CLIENT}:443`,
     ],
   );
   cluster.control(["service", "update", "--label-rm", "tswarm.allow-from", "--label-rm", "tswarm.allow-to", "web"]);

@@ -28,7 +28,7 @@ const FAULTS: readonly Fault[] = [
       await cluster.until("the database runs", () => cluster.runningTasks("db") === 1);
       create(cluster, "web", "getent ahostsv4 db");
     },
-    problem: /^service web: .* looks up the name db, but service db has that name on network back/,
+    problem: /^service web: .* cannot resolve the name db, because service db is on network back/,
     command: /^tsctl service update --network-add back web$/,
     helps: "ends",
   },

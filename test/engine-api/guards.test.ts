@@ -174,7 +174,7 @@ for (const [name, admin, site, claim] of [
     t.deepEqual(openings(), []);
     t.regex(
       await docker.warnings(await deploy({ site: routed(claim) })),
-      /becomes less protected: it no longer denies requests/,
+      /becomes less protected: it was blocked .* lifts the block/,
     );
     t.false(denies());
     t.is(openings().length, 1);

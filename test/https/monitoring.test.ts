@@ -113,7 +113,7 @@ test.serial("a release that fails its check is explained, and the advice ends th
   await untilWhySays(/Nothing is wrong.* blog.1 on host1 answers 200 at/, "blog");
   await bed().tsctl("service", "update", "--detach", "--env-add", "STATUS=500", "blog");
   await untilWhySays(
-    /paused at a route check.* blog.1 on host1 answers 500 .* gets no requests .* tsctl service rollback blog/,
+    /paused, because a new task does not pass its HTTP route check.* blog.1 on host1 answers 500 .* gets no requests .* tsctl service rollback blog/,
     "blog",
   );
   await bed().tsctl("service", "rollback", "blog");

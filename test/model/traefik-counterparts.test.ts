@@ -71,12 +71,15 @@ function lacking(traefik: Labels, own: Labels): string | undefined {
 for (const [title, middlewares, own, lacks, rule = "Host(`a.test`)"] of CASES) {
   test(`${title}: ${lacks || "nothing"} is lacking`, (t) => {
     const text = lacking({ "http.routers.a.rule": rule, "http.routers.a.middlewares": middlewares }, own);
-    t.is(text?.replace(/.* middlewares? /, "") ?? "", lacks);
+    t.is(text?.replace(/.* middlewares? /, "").replaceAll('"', "") ?? "", lacks);
   });
 }
 
 test("a password of Traefik 1 counts too", (t) => {
   const labels = { "frontend.auth.basic.users": "ann:hash" };
-  t.is(lacking(labels, {}), "route a.test has no tswarm label that does the job of Traefik's middleware frontend.auth");
+  t.is(
+    lacking(labels, {}),
+    `tswarm ignores Traefik's labels, so route a.test is served without the middleware "frontend.auth"`,
+  );
   t.is(lacking(labels, PASSWORD), undefined);
 });

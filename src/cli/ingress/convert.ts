@@ -69,10 +69,11 @@ function failureOf({ services, notes, lacksFiles, lacksSettings }: Conversion, h
   if (notes.every(({ kind }) => kind === "remark"))
     return services.length > 0 ? undefined : "no router of Traefik was found that could become a route";
   const closed = notes.filter(({ kind }) => kind === "closed").map(({ text }) => text);
-  const effect = closed.length > 0 ? ", so the routes that stay closed cannot be deployed yet" : "";
+  const cause = lacksSettings ? ", because Traefik's configuration is missing or incomplete" : "";
+  const effect = closed.length > 0 && "the routes that were not fully converted cannot be deployed yet";
   // Only the first step is given, because it may make the others needless.
   const step = [
-    lacksFiles && `to convert more, name ${hasFiles ? "all files" : "the files"} of Traefik with --traefik-file`,
+    lacksFiles && `to convert more, pass ${hasFiles ? "all of " : ""}Traefik's configuration files with --traefik-file`,
     closed.some((text) => text.includes("${")) && "to convert more, set the variables named above",
     !lacksSettings &&
       closed.length > 0 &&
@@ -81,8 +82,8 @@ function failureOf({ services, notes, lacksFiles, lacksSettings }: Conversion, h
   // Not everybody has those files, so the way without them is always named.
   const assumption =
     lacksSettings &&
-    "if you know that Traefik serves the public on the ports 80 and 443, add --assume-public to convert without its settings";
-  return [`not everything was converted${effect}`, step, assumption].filter(Boolean).join("; ");
+    "if Traefik's ports 80 and 443 are open to everyone, you can add --assume-public to convert without the configuration";
+  return [`not everything was converted${cause}`, effect, step, assumption].filter(Boolean).join("; ");
 }
 
 async function composeInput(invocation: Invocation, others: readonly string[]): Promise<Input> {

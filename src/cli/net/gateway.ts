@@ -19,7 +19,9 @@ const gateway: Action = async (invocation) => {
     throw new CommandError(`no free subnet was found for the gateway bridge tswarm0; ${CHOOSE_GATEWAY}`);
   if (settings.format === "json") printJson(invocation, status);
   else terminal.write(`${status.subnet}\n`);
-  if (status.clashes.length > 0) printWarnings(terminal, [describeGatewayClashes(status)]);
+  if (status.clashes.length === 0) return;
+  const advice = 'to give the bridge an unused subnet, run "tsctl net gateway SUBNET"';
+  printWarnings(terminal, [`${describeGatewayClashes(status)}; ${advice}`]);
 };
 
 export const NET_GATEWAY_COMMAND: CommandDefinition = {

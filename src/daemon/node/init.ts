@@ -6,7 +6,6 @@ import { InitClusterRequest, type InitClusterResponse } from "../../api/generate
 import { encryptionDefaultOf } from "../../model/encryption/default-encryption.js";
 import { DEFAULT_ADDRESS_POOL, INGRESS_LENGTH_LABEL } from "../../model/network/address.js";
 import type { DriverChoice } from "../../model/network/load-balancing.js";
-import { NO_IPSEC_THROUGH_NAT } from "../../model/network/nat.js";
 import { invalidArgument } from "../../rpc/status-error.js";
 import { addressesToInit } from "../addresses/choose.js";
 import { addressSettings } from "../addresses/follow.js";
@@ -39,7 +38,9 @@ export async function initCluster(
   checkDataPathPort(request.dataPathPort);
   const addresses = addressesToInit(requestedAddresses(context, request), hostInterfaces());
   if (addresses.natAddress && encryptionDefaultOf(request.spec) === "ipsec") {
-    throw invalidArgument(`--network-encryption ipsec: ${NO_IPSEC_THROUGH_NAT}`);
+    throw invalidArgument(
+      "cannot use --network-encryption ipsec, because this node is behind NAT, where IPsec does not work; use --network-encryption wireguard instead",
+    );
   }
   const { settings } = context.flags.start;
   const dataPathPort = request.dataPathPort || settings.dataPathPort;

@@ -18,11 +18,13 @@ import {
 import { unpublishedScopes } from "../../model/network/list-ports.js";
 import { addressesOf } from "../../model/network/node-addresses.js";
 import { ownerName } from "../../model/sidecars.js";
-import { nameList } from "../../operations/name-list.js";
 import { serviceName } from "../../operations/objects.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
 import { tsctl } from "../wording.js";
 import { endText } from "./calls.js";
+
+/** The limit on the entries of a list that a message shows. */
+const MAX_ENTRIES = 3;
 
 export interface ListRefusal {
   readonly found: string;
@@ -71,8 +73,10 @@ export function refusal(label: AllowLabel, service: Service, what: string, entry
       remedy: `correct that label of ${name}`,
       isMistake: true,
     };
+  const shown = entries.slice(0, MAX_ENTRIES).map(({ text }) => text);
+  const value = `${shown.join()}${entries.length > shown.length ? ",…" : ""}`;
   return {
-    found: `the list ${label} of ${name} (entries: ${nameList(entries.map(({ text }) => text))}) does not allow ${what}`,
+    found: `service ${name} has the label ${label}=${value}, which does not allow ${what}`,
     ...allowing(label, service, entry),
   };
 }

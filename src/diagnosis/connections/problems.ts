@@ -34,7 +34,7 @@ import {
   stepOwner,
 } from "./lists.js";
 import { type PeerFinder, peerFinder } from "./peers.js";
-import { refusedCalls, refusedLookUps } from "./refused-calls.js";
+import { allRefusedCalls, refusedCalls, refusedLookUps } from "./refused-calls.js";
 import { isProxied, namedPorts, proxyAdvice } from "./settings.js";
 import { type SampledTask, type Survey, startedTasks } from "./survey.js";
 import { type Fault, unknownNames } from "./unknown-names.js";
@@ -80,9 +80,7 @@ export function refusedCallProblems(
   histories: readonly RefusalHistory[],
 ): readonly WordedProblem[] {
   return [...snapshot.services.values()].flatMap((service) => {
-    const [most, ...others] = refusedCalls(snapshot, service, histories).map(({ covers: _, ...fault }) => fault);
-    const more = others.length > 0 ? `, as do those to ${counted(others.length, "other port")}` : "";
-    const faults = [refusedLookUps(snapshot, service, histories), most && { ...most, summary: most.summary + more }];
+    const faults = [refusedLookUps(snapshot, service, histories), allRefusedCalls(snapshot, service, histories)];
     return problemsOf(
       snapshot,
       faults.flatMap((fault) => (fault ? { service, fault } : [])),

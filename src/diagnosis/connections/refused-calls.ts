@@ -58,6 +58,28 @@ export function refusedCalls(
   histories: readonly RefusalHistory[],
   tasks: readonly SampledTask[] = [],
 ): readonly RefusedCalls[] {
+  return callsByPort(snapshot, service, histories, tasks).map((ofPort) => faultOf(service, ofPort));
+}
+
+/** Returns one fault for all ports. Its cause is about the port with the most refusals. */
+export function allRefusedCalls(
+  snapshot: ClusterSnapshot,
+  service: Service,
+  histories: readonly RefusalHistory[],
+): Fault | undefined {
+  const byPort = callsByPort(snapshot, service, histories, []);
+  if (byPort.length === 0) return undefined;
+  const { covers: _, ...fault } = faultOf(service, byPort[0]!, byPort.flat());
+  return fault;
+}
+
+/** Groups the calls that are still being refused; the port with the most refusals comes first. */
+function callsByPort(
+  snapshot: ClusterSnapshot,
+  service: Service,
+  histories: readonly RefusalHistory[],
+  tasks: readonly SampledTask[],
+): readonly (readonly RefusedCall[])[] {
   const calls = histories.flatMap(({ entries, nowMs = 0 }) =>
     entries.flatMap((entry): RefusedCall | [] => {
       const { serviceId, label, protocol, port, firstMs, lastMs } = entry;
@@ -69,8 +91,7 @@ export function refusedCalls(
   );
   return [...Map.groupBy(calls, ({ protocol, port }) => `${port}/${protocol}`).values()]
     .filter(isGoingOn)
-    .sort((a, b) => countOf(b) - countOf(a))
-    .map((ofPort) => faultOf(service, ofPort));
+    .sort((a, b) => countOf(b) - countOf(a));
 }
 
 /** Returns the names that were refused within the last hour, and still would be; the most frequent first. */
@@ -108,7 +129,7 @@ export function refusedLookUps(
   return {
     kind: "connection-refused",
     summary: `its look-ups of ${namesText(names)} are refused`,
-    cause: `${refusal.found}; the last query was ${lastAge} ago; this refusal may be intended; ${remedyClauses(refusal)}`,
+    cause: `${refusal.found}; the last query was ${lastAge} ago; this may be intended; ${remedyClauses(refusal)}`,
     command: tsctl("net inspect", serviceName(service)),
   };
 }
@@ -148,20 +169,22 @@ function isRecent({ count, firstAgeMs, lastAgeMs }: Omit<RefusedName, "name">): 
   return lastAgeMs <= Math.max(QUIET_MS, 2 * intervalMs);
 }
 
-function faultOf(service: Service, calls: readonly RefusedCall[]): RefusedCalls {
+/** @param calls those to one port @param all those whose destinations the summary counts */
+function faultOf(service: Service, calls: readonly RefusedCall[], all = calls): RefusedCalls {
   const byPeer = Map.groupBy(calls, ({ peer }) => peer);
   const [most] = [...byPeer.values()].sort((a, b) => countOf(b) - countOf(a) || lastAgeOf(a) - lastAgeOf(b));
   const { protocol, port, refusal } = most![0]!;
   const host = calledHost(most![0]!);
   const end = protocol ? endText(host, port, protocol) : host;
-  const hosts = new Set(calls.map(calledHost));
-  const others = hosts.size > 1 ? ` and ${counted(hosts.size - 1, "other host")}` : "";
+  const ends = new Set(all.map((call) => `${calledHost(call)} ${call.port}/${call.protocol}`));
+  const others = ends.size > 1 ? ` and ${counted(ends.size - 1, "other destination")}` : "";
+  const toPort = protocol && all.length > calls.length ? ` to port ${port}` : "";
   const what = counted(countOf(calls), protocol === "tcp" ? "connection" : "packet");
   const lastAge = humanDuration(Math.max(1000, lastAgeOf(calls)));
   return {
     kind: "connection-refused",
-    summary: `its calls to ${end}${others} keep being refused`,
-    cause: `${refusal.found}; the list has refused ${what} in the last hour, most recently ${lastAge} ago; this refusal may be intended; ${remedyClauses(refusal)}`,
+    summary: `its outgoing traffic to ${end}${others} is being blocked`,
+    cause: `${refusal.found}; tswarm has blocked ${what}${toPort} in the last hour, most recently ${lastAge} ago; this may be intended; ${remedyClauses(refusal)}`,
     command: tsctl("net inspect", serviceName(service)),
     covers: (call) => call.protocol === protocol && call.port === port && byPeer.has(call.address),
   };

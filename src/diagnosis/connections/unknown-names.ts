@@ -55,6 +55,6 @@ export function unknownNames(serviceCase: ServiceCase, neighbours: readonly Serv
       return wordsOf(service).has(name) ? fault(`its settings contain that name, but ${cause}`) : [];
     }
     const others = shortest.length > 0 ? `; the names on its networks are ${nameList(shortest)}` : "";
-    return fault(`no service on its networks has that name${others}${listNote && `; the list ${listNote}`}`);
+    return fault(`no service on its networks has that name${others}${listNote && `; ${listNote}`}`);
   });
 }

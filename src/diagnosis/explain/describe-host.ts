@@ -138,30 +138,35 @@ function summaryOf(routes: readonly HttpRoute[], isOn: boolean, hasCertificate: 
   return `${routed}, with ${counted(tasks, "active task")}${hasCertificate ? "" : " and no valid certificate"}`;
 }
 
-/** Gives each path a clause, and so a line of the page. */
-function pathClauses(paths: readonly string[]): string {
-  const clauses = paths.slice(0, MAX_PATHS).map((marked) => {
-    const path = barePath(marked);
+/** Gives each route a clause, and so a line of the page. @param asked the path that none of them matches */
+function pathClauses(routes: readonly HttpRoute[], asked: string): string {
+  const sorted = routes.toSorted((a, b) => byName(a.path, b.path));
+  const clauses = sorted.slice(0, MAX_PATHS).map((route) => {
+    const path = barePath(route.path);
     const matched = {
       segments: `${path} and the paths below it`,
-      exact: `only ${path} itself`,
+      exact: `the exact path ${path}`,
       "starts-with": `all paths that begin with ${path}`,
-    }[matchOf(marked)];
-    return `a route matches ${matched}`;
+    }[matchOf(route.path)];
+    const names = servicesOf([route]).map(serviceName);
+    const owners = names.length === 1 ? `service ${names[0]} has` : `services ${nameList(names)} have`;
+    return `${owners} a route for ${matched}`;
   });
-  const left = paths.length - clauses.length;
-  return [...clauses, ...(left > 0 ? [`the host has ${counted(left, "more route")}`] : [])].join("; ");
+  const left = routes.length - clauses.length;
+  if (left > 0) clauses.push(`the host has ${counted(left, "more route")}`);
+  if (asked !== "" && routes.some(({ path }) => barePath(path) === `${asked}/`))
+    clauses.push(`the path ${asked} does not match ${asked}/, because the final slash is missing`);
+  return clauses.join("; ");
 }
 
 /** @param others the routes of the same host */
 function unrouted(snapshot: ClusterSnapshot, { host, path }: Site, others: readonly HttpRoute[]): Problem {
   const off = routesOf(snapshot).state === "off" ? "; the HTTPS proxy is not enabled either" : "";
-  const paths = others.map((route) => route.path).sort(byName);
   const about = { key: `ingress/unrouted/${host}`, subject: namedSubject("host", host + path) };
   const why =
     others.length > 0
       ? {
-          cause: `${host} has routes only for other paths; ${pathClauses(paths)}; the label ${HTTP_PATH_LABEL} sets the paths that a service serves${off}`,
+          cause: `${host} has routes only for other paths; ${pathClauses(others, path)}; the label ${HTTP_PATH_LABEL} sets the paths that a service serves${off}`,
           command: tsctl("service inspect", serviceName(servicesOf(others)[0]!)),
         }
       : {

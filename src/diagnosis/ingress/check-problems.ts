@@ -161,7 +161,7 @@ function holdsUpdate({ service }: ServiceCase, { task, result, hasWorked }: Chec
 
 function rotationNote({ result, isInRotation, isServed }: CheckAnswer): string {
   if (!isInRotation)
-    return result.hasPassed ? ", and gets no requests" : "; as a new task, it gets no requests until it passes";
+    return result.hasPassed ? ", and gets no requests" : "; this new task gets no requests until it passes the check";
   if (isHostless(result)) return ", and still gets requests because the service has no route";
   return `, and still gets requests because ${isServed ? "most tasks fail" : "no task passes"}`;
 }

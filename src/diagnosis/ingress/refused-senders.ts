@@ -60,10 +60,18 @@ function missingHeader(senders: readonly RefusedSender[], listed: readonly strin
   const rest = listed.filter((entry) => !addresses.includes(entry.replace(/(?<=\.\d+)\/32$|\/128$/, "")));
   // A prefix may also cover load balancers that do send the header.
   const isInPrefix = addresses.some((address) => isListed(address, rest));
+  const found =
+    addresses.length > 1
+      ? "are listed in --proxy-protocol-from, but send"
+      : "is listed in --proxy-protocol-from, but sends";
+  const removal = isInPrefix
+    ? `change --proxy-protocol-from so that no prefix in it covers ${nameList(addresses)}`
+    : `run the suggested command, which ${rest.length > 0 ? `removes ${nameList(addresses)} from` : "clears"} --proxy-protocol-from`;
   return {
     cause:
-      "their sender is listed in --proxy-protocol-from, but sends no valid header; enable the PROXY protocol in " +
-      "the load balancer, for both ports and its health check, or take the address off the list",
+      `${nameList(addresses)} ${found} no valid PROXY protocol header; ` +
+      "enable the PROXY protocol in your load balancer, for ports 80 and 443 and for its health check; " +
+      `to do without the PROXY protocol instead, ${removal}`,
     command: isInPrefix ? tsctl("ingress inspect") : tsctl(SET_SENDERS, rest.join(",")),
   };
 }

@@ -108,7 +108,7 @@ function problemOf(
     severity: "warning",
     explains: [service.id],
     summary: isOwn ? "its tasks cannot find each other" : `it cannot reach ${serviceName(holder.service)}`,
-    cause: `it looks up the name ${miss.name}, but ${ofHolder}`,
+    cause: `service ${serviceName(service)} cannot resolve the name ${miss.name}, because ${ofHolder}`,
     command: advice.command,
     sinceMs: nowMs - miss.firstAgeMs,
   };
@@ -192,7 +192,8 @@ function networkAdvice({ snapshot, service: asker }: ServiceCase, { service, nam
   }
   const note = stackOf(network ? asker : service) === undefined ? "" : " (add it in the Compose file too)";
   if (network) {
-    const cause = `has that name on network ${networkName(network)}, which ${serviceName(asker)} is not attached to${note}`;
+    const is = name === serviceName(service) ? "is" : `is called ${name}`;
+    const cause = `${is} on network ${networkName(network)}, and ${serviceName(asker)} is not on that network${note}`;
     return { cause, command: attach(asker, networkName(network)) };
   }
   const ofAsker = serviceNetworks(asker.spec).flatMap(({ target }) => snapshot.networks.get(target) ?? []);

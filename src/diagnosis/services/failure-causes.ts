@@ -240,7 +240,8 @@ export function silentPortCause({ snapshot, service }: ServiceCase, task: Task):
   }
   if (listening.length === 0) return { text: `${start}; the tasks listen on no port at all`, command: logs, isTotal };
   if (silent.some((port) => listening.includes(port))) {
-    const text = `clients do not reach ${portsText(silent)} in its tasks${leads}; the program has bound only one address, such as that of "hostname -i", or only IPv6, and has to listen on 0.0.0.0`;
+    const through = ways.length > 0 ? `, so it cannot be reached through ${ways.join(" or ")}` : "";
+    const text = `the program does not listen on 0.0.0.0${through}; the program has bound ${portsText(silent)} to a single address, or to IPv6 only; set the program's listen address to 0.0.0.0`;
     return { text, command: tsctl("service inspect", name), isTotal };
   }
   const text = `${start}; the tasks listen on ${listening.join(", ")}`;

@@ -32,11 +32,13 @@ export function restoredScheduleProblem({ schedules, services }: ClusterSnapshot
     .flatMap(({ serviceId }) => services.get(serviceId) ?? [])
     .map(serviceSubject);
   if (affected.length === 0) return undefined;
+  const names = nameList(affected.map(({ name }) => `"${name}"`));
   return {
     ...problemAbout("jobs-paused", CLUSTER, "restored-schedules"),
     severity: "warning",
     affected,
-    summary: `the schedules of jobs are paused: ${nameList(affected.map(({ name }) => name))}`,
+    summary:
+      affected.length > 1 ? `the schedules of jobs ${names} are paused` : `the schedule of job ${names} is paused`,
     cause: "the cluster was restored from a backup; resume the jobs when their data is back",
     command: "tsctl job resume --restored",
   };

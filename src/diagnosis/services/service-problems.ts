@@ -241,11 +241,14 @@ function withUpdate(
   const own = step ? undefined : (ofSlots.find(isAwaited) ?? ofSlots.find(mayHavePaused));
   const { cause, output, command, taskId } = step ?? own?.problem ?? pausedCause(serviceCase);
   const what = state === UpdateState.ROLLBACK_PAUSED ? "rollback" : "update";
+  const stalled = `its ${what} ${isPaused ? "is paused" : "waits"}`;
   const problem: Problem = {
     ...own?.problem,
     ...problemAbout("update-stalled", serviceSubject(service), "update"),
     severity: !isComplete || own?.problem.severity === "error" ? "error" : "warning",
-    summary: `its ${what} ${isPaused ? "is paused" : "waits"}${own?.holdsUpdate ? " at a route check" : ""}, and ${summary}`,
+    summary: own?.holdsUpdate
+      ? `${isComplete ? "" : `${summary}, and `}${stalled}, because a new task does not pass its HTTP route check`
+      : `${stalled}, and ${summary}`,
     cause: step ? `its pre-start step does not succeed: ${cause}` : cause,
     output,
     command,

@@ -88,7 +88,11 @@ export function describeGatewayClashes(status: {
   readonly subnet: string;
   readonly clashes: readonly string[];
 }): string {
-  return `the gateway bridge tswarm0 uses the subnet ${status.subnet}, which conflicts with ${status.clashes.join(", ")}, so packets for those addresses are lost`;
+  // The clashes are part of released JSON, so a client is explained only here.
+  const clashes = status.clashes.map((text) =>
+    text.replace(/^the client (\S+)$/, "the address $1 of a client that is trying to connect to this host"),
+  );
+  return `the gateway bridge tswarm0 uses the subnet ${status.subnet}, which conflicts with ${clashes.join(", ")}, so packets sent there are lost`;
 }
 
 /** @returns undefined when no candidate is free */

@@ -52,7 +52,7 @@ export function newlyAllowed(label: AllowLabel, before: Spec, after: PublishingS
 export function widening(label: AllowLabel, before: Spec, after: PublishingSpec): string | undefined {
   const example = newlyAllowed(label, before, after);
   const has = allowListOf(label, after.annotations?.labels);
-  return example && `label ${label} is ${has ? "widened" : "removed from the service"}: ${example}`;
+  return example && `label ${label} ${has ? "becomes less strict" : "is removed from the service"}: ${example}`;
 }
 
 /** Lists the labels that a change removes, if that allows more. */
@@ -127,14 +127,25 @@ function widerDestinations(had: AllowList, has: AllowList | undefined): string |
   if (had === has) return undefined;
   if (!has)
     return allowsAll(had, EVERYWHERE, undefined) ? undefined : "the service's tasks may connect to all addresses";
-  const more = (what: string, ports: PortScope | undefined): string =>
-    `the service's tasks may connect to more destinations, such as ${what} on ${ports ? `port ${scopeText(ports)}` : "any port"}`;
+  const more = (entry: string): string => `its entry "${entry}" lets the service's tasks connect to more destinations`;
   for (const { addresses, ports } of grantsOf(has, NO_NODES)) {
     const [added] = subtractRuns(addresses, addressesAt(had, ports));
-    if (added) return more(`the address ${firstOf(added)}`, ports);
+    if (added) return more(entryFor(has, added, ports)?.text ?? firstOf(added));
   }
   const entry = addedName(had, has);
-  return entry && more(entry.name ?? HOST_GATEWAY, entry.ports);
+  return entry && more(entry.text);
+}
+
+/** Finds the entry for exactly these ports that allows the first address of a run. */
+function entryFor(
+  list: AllowList,
+  { family, first }: AddressRun,
+  ports: PortScope | undefined,
+): AllowEntry | undefined {
+  const entries = list.entries.filter((one) => scopeText(one.ports) === scopeText(ports));
+  const hasAddress = ({ addresses: run }: AllowEntry): boolean =>
+    typeof run === "object" && run.family === family && run.first <= first && first <= run.last;
+  return entries.find(hasAddress) ?? entries.find(({ addresses }) => addresses === "public");
 }
 
 /**

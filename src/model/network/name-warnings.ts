@@ -71,7 +71,7 @@ export function newWildcardWarning(before: ServiceSpec | undefined, after: Servi
   });
   return (
     wildcard &&
-    `label ${ALLOW_TO_LABEL}: this change ends the open connections to hosts that match the new wildcard ${wildcard.name}; a task can connect to such a host again after its next DNS lookup of that host; to avoid this interruption when you add a wildcard, also list the full name of each host in the label`
+    `open connections to hosts under ${wildcard.name} will be cut once, because that wildcard is new in label ${ALLOW_TO_LABEL}; tswarm learns the addresses of a wildcard only from a task's DNS lookups, so each host is blocked until the task looks it up again; to avoid this when you add a wildcard, also list the full name of each host in the label`
   );
 }
 
@@ -114,7 +114,7 @@ function overlap(a: PortScope | undefined, b: PortScope | undefined): boolean {
 }
 
 function unusedServers(where: string): string {
-  return `${NO_EFFECT}, because tswarm does not trust the service's DNS servers, which are ${where}; tswarm needs trusted DNS answers to learn the addresses of these names; remove the service's DNS setting (--dns, or "dns:" in Compose), or list IP addresses instead of names`;
+  return `the host names in label ${ALLOW_TO_LABEL} do not work with a DNS server ${where}, so connections to those hosts will be blocked; remove the service's DNS setting (--dns, or "dns:" in Compose), or list IP addresses instead of names`;
 }
 
 function isLoopback(address: string): boolean {

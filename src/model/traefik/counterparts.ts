@@ -36,7 +36,7 @@ const MAX_CHECKED = 50;
 /** The labels of Traefik 1 that keep clients out. */
 const GUARDS_OF_VERSION_1 = /^(?:[\w-]+\.)?frontend\.(auth|whitelist)/i;
 
-/** @returns a text such as "shop.example.com has no tswarm label that does the job of Traefik's middleware auth"; undefined if nothing is lacking */
+/** @returns a text that names a route and the middlewares that it is served without; undefined if nothing is lacking */
 export function lackingMiddlewares(spec: ServiceSpec | undefined, around: MiddlewareLookUp): string | undefined {
   const routes = serviceRouting(spec)?.routes ?? [];
   const source = routes.length > 0 ? sourceOfSpec(spec) : undefined;
@@ -65,9 +65,10 @@ export function lackingMiddlewares(spec: ServiceSpec | undefined, around: Middle
   if (lacking.length === 0) return undefined;
   const { host, path, route } = lacking[0]!.site;
   const names = [...new Set(lacking.map(({ name }) => name.slice(0, 100)))];
-  const listed = names.slice(0, MAX_NAMES).join(", ") + (names.length > MAX_NAMES ? ", …" : "");
-  const others = lacking.some(({ site }) => site.route !== route) ? " and others have" : " has";
-  return `route ${host}${path === "/" ? "" : path}${others} no tswarm label that does the job of Traefik's middleware${names.length > 1 ? "s" : ""} ${listed}`;
+  const quoted = names.slice(0, MAX_NAMES).map((name) => `"${name}"`);
+  const listed = quoted.join(", ") + (names.length > MAX_NAMES ? ", …" : "");
+  const others = lacking.some(({ site }) => site.route !== route) ? " and others are" : " is";
+  return `tswarm ignores Traefik's labels, so route ${host}${path === "/" ? "" : path}${others} served without the middleware${names.length > 1 ? "s" : ""} ${listed}`;
 }
 
 /** Finds the routes that let in what a router did. Under another host name they still lead to the same application. */

@@ -60,7 +60,10 @@ async function askNode<Answer>(
     return await call(id, timeoutMs);
   } catch (error) {
     if (hasStatus(error, Status.UNIMPLEMENTED))
-      return { problem: "a manager runs an older tswarm, which cannot ask nodes for reports" };
+      return {
+        problem:
+          "the request for a report failed, because one of the managers runs an older tswarm; upgrade the managers",
+      };
     return error instanceof TimeoutError ? LATE : { problem: (error as Error).message };
   }
 }

@@ -112,7 +112,7 @@ const WITH_NAMES: readonly Case[] = [
   [
     "a listed name at another port",
     named(refusedAt(OUTSIDE, 80, "api.example")),
-    /calls to api.example:80 keep .* only at port 443, not for port 80\/tcp; .* --allow-to-add api.example:80 web/,
+    /traffic to api.example:80 is being .* only at port 443, not for port 80\/tcp; .* --allow-to-add api.example:80 web/,
   ],
   ["a name whose port is listed by now", named(refusedAt(OUTSIDE, 443, "api.example")), undefined],
   [
@@ -128,7 +128,7 @@ const WITH_NAMES: readonly Case[] = [
   [
     "a call of a task whose names the node has forgotten",
     named({ ...refusedAt(OUTSIDE, 80), web: undefined }),
-    /does not allow 203.0.113.9:80; the list has refused/,
+    /does not allow 203.0.113.9:80; tswarm has blocked/,
   ],
   [
     "a refused host and its SRV record",
@@ -250,9 +250,9 @@ test("the problems of the cluster name one refused call of a service, and count 
     const { snapshot, survey } = trafficOf({ ...LISTED, refused: ports.map((port) => ({ ...EVERY_20_S, port })) });
     return refusedCallProblems(snapshot, survey.refusals!).map(({ summary }) => summary);
   };
-  t.deepEqual(summaries(25), ["its calls to 192.168.7.5:25 keep being refused"]);
+  t.deepEqual(summaries(25), ["its outgoing traffic to 192.168.7.5:25 is being blocked"]);
   t.deepEqual(summaries(25, 465, 587), [
-    "its calls to 192.168.7.5:25 keep being refused, as do those to 2 other ports",
+    "its outgoing traffic to 192.168.7.5:25 and 2 other destinations is being blocked",
   ]);
 });
 

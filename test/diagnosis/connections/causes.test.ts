@@ -34,19 +34,23 @@ const INCIDENTS: readonly Case[] = [
   [
     "a call that a list refuses every 20 s",
     { ...LISTED, refused: [EVERY_20_S] },
-    /^connection-refused: its calls to 192.168.7.5:25 keep being refused: .* 6 connections .* 12 seconds ago.* --allow-to-add 192.168.7.5:25 web": tsctl net inspect web$/,
+    /^connection-refused: its outgoing traffic to 192.168.7.5:25 is being blocked: .* 6 connections .* 12 seconds ago.* --allow-to-add 192.168.7.5:25 web": tsctl net inspect web$/,
   ],
   [
     "a refused call that the node also sees while it listens",
     { ...LISTED, web: calling("192.168.7.5", 25, { refused: 1 }), refused: [EVERY_20_S] },
-    /keep being refused/,
+    /is being blocked/,
   ],
-  ["the refused call of a task that has failed", { ...LISTED, web: undefined, refused: [EVERY_20_S] }, /keep being/],
+  [
+    "the refused call of a task that has failed",
+    { ...LISTED, web: undefined, refused: [EVERY_20_S] },
+    /is being blocked/,
+  ],
   ["a refused call every 15 minutes", { ...LISTED, refused: [refusedCall(3, [2640, 840])] }, /14 minutes ago/],
   [
     "a refused name with changing addresses",
     { ...LISTED, refused: [1, 2, 3].map((at) => refusedCall(1, [at, at], { peer: `fd07::${at}` })) },
-    /calls to \[fd07::1\]:25 and 2 other hosts keep being refused/,
+    /traffic to \[fd07::1\]:25 and 2 other destinations is being blocked/,
   ],
   [
     "a refused ping",
@@ -163,7 +167,7 @@ const INCIDENTS: readonly Case[] = [
   [
     "a destination that is not listed",
     { web: calling("203.0.113.9", 443, { refused: 3 }), labels: { "tswarm.allow-to": "10.0.0.0/8" } },
-    /are refused: the list tswarm.allow-to of web \(entries: 10.0.0.0\/8\) does not allow 203.0.113.9:443/,
+    /are refused: service web has the label tswarm.allow-to=10.0.0.0\/8, which does not allow 203.0.113.9:443/,
   ],
   [
     "a listed destination that refuses",
@@ -173,12 +177,12 @@ const INCIDENTS: readonly Case[] = [
   [
     "a published port whose list lacks the node",
     { web: calling("192.0.2.1", 15432, { refused: 3 }), labels: { "tswarm.allow-from": "203.0.113.9" } },
-    /the list tswarm.allow-from of db .* does not allow 192.0.2.1 on port 15432/,
+    /service db has the label tswarm.allow-from=.* does not allow 192.0.2.1 on port 15432/,
   ],
   [
     "a port of the task's own node whose list has refused it, which conntrack takes for silence",
     { web: calling("192.0.2.1", 15432, { unanswered: 3 }), labels: { "tswarm.allow-from": "203.0.113.9" } },
-    /^connection-refused: .*:15432 are refused: the list tswarm.allow-from of db .* does not allow 192.0.2.1/,
+    /^connection-refused: .*:15432 are refused: service db has the label tswarm.allow-from=.* does not allow 192.0.2.1/,
   ],
   [
     "such a port whose list allows the node by now",
@@ -189,7 +193,7 @@ const INCIDENTS: readonly Case[] = [
   [
     "an outside name with none",
     { web: {}, missed: "api.example.test", env: ["API=api.example.test"], labels: { "tswarm.allow-to": "none" } },
-    /contain that name, but the list tswarm.allow-to of web \(entries: none\)/,
+    /contain that name, but service web has the label tswarm.allow-to=none,/,
   ],
   [
     "a server whose listeners were not read",

@@ -85,7 +85,7 @@ const CASES: Readonly<Record<string, readonly [ClusterObjects, ...RegExp[]]>> = 
   "other pages fail beside a passing check": [site([WELL], ERRORS), /^sent warning route-traffic/],
   "a replica starts": [
     site([WELL, STARTING]),
-    /^shown warning route-check.* gets no requests until it passes; another task serves .* may still be starting/,
+    /^shown warning route-check.* gets no requests until it passes the check; another task serves .* may still be starting/,
   ],
   "the only replica starts": [site([STARTING], ERRORS), /^shown error route-check/],
   "no first result comes": [site([{ goodStatus: 200 }]), /^shown error .* has not answered yet/],
@@ -111,7 +111,7 @@ const CASES: Readonly<Record<string, readonly [ClusterObjects, ...RegExp[]]>> = 
   "without a route, it has never passed": [hostless([NEVER]), /^shown warning route-answer.* never passed/],
   "an update waits beside an old task": [
     update(UpdateState.UPDATING, true),
-    /^shown warning update-stalled: its update waits at a route check.* answers 503 .* tsctl service rollback web$/,
+    /^shown warning update-stalled: its update waits, because a new task does not pass its HTTP route check.* answers 503 .* tsctl service rollback web$/,
   ],
   "an update waits without one": [
     update(UpdateState.UPDATING, false),

@@ -209,7 +209,7 @@ test("a client drops a list of addresses only with tswarm.may-drop", async (t) =
   const { body } = await update({ "tswarm.may-drop": "allow-to", "tswarm.allow-from": "10.0.0.0/31" });
   t.deepEqual(
     (body as { Warnings: readonly string[] }).Warnings.map((text) => text.split(":")[0]),
-    ["label tswarm.allow-from is widened", "label tswarm.allow-to is removed from the service"],
+    ["label tswarm.allow-from becomes less strict", "label tswarm.allow-to is removed from the service"],
   );
   await update({ "tswarm.allow-from": "10.0.0.1:5432" });
   const wider = database({ "tswarm.allow-from": "10.0.0.1:5432" });

@@ -50,7 +50,7 @@ test("after a restore no job runs until it is resumed, which catches nothing up 
   t.is(job.states, "STOPPED");
   t.is(job.tasks.length, 1);
   for (const line of ["why", "why report"]) {
-    t.regex((await tsctl(line)).stdout, /schedules of jobs are paused: report\b.*tsctl job resume --restored/s);
+    t.regex((await tsctl(line)).stdout, /schedule of job "report" is paused.*tsctl job resume --restored/s);
   }
   t.regex((await tsctl("job ls")).stdout, /report .* paused/);
 
@@ -104,5 +104,5 @@ test("a notification says that the schedules are paused", async (t) => {
     t.like(await execute(["-s", lost.socket, "notify", "add", "team", "--url-secret", "url"]), { status: 0 });
   });
   await job.pass(360);
-  t.regex(bodies.join("\n"), /the schedules of jobs are paused: report/);
+  t.regex(bodies.join("\n"), /the schedule of job "report" is paused/);
 });

@@ -18,7 +18,7 @@ for (const [list, flags, warning] of [
   ["a.example", { capAdd: ["NET_ADMIN"] }, /will be blocked, because the service has NET_ADMIN/],
   ["a.example", { capAdd: ["ALL"] }, /NET_ADMIN/],
   ["public,host-gateway", { capAdd: ["NET_ADMIN"], dns: ["127.0.0.1"] }, /^$/],
-  ["a.example", { dns: ["127.0.0.1", "::1"] }, /on the task's loopback; [^\n]*$/],
+  ["a.example", { dns: ["127.0.0.1", "::1"] }, /on the task's loopback, so [^\n]*$/],
   ["a.example", { dns: ["127.0.0.11"] }, /^$/],
   ["a.example", { dns: ["127.0.0.1", "192.0.2.53"] }, /^$/],
   ["a.example", { dns: ["127.0.0.1", "10.0.1.53"] }, /^[^\n]* on the service's own networks/],

@@ -79,7 +79,8 @@ const FAULTS: readonly Fault[] = [
       create(cluster, "postgres --network back,alias=db", IDLE);
       create(cluster, "web --network front", needs("db"));
     },
-    problem: /^service web: .* looks up the name db, but service postgres has that name on network back, .*status 2/,
+    problem:
+      /^service web: .* cannot resolve the name db, because service postgres is called db on network back, .*status 2/,
     command: /^tsctl service update --network-add back web$/,
     helps: resolvesAfter,
   },
@@ -89,7 +90,8 @@ const FAULTS: readonly Fault[] = [
       create(cluster, "db", IDLE);
       create(cluster, "web --dns-search own.test --dns-option ndots:5", retries("tasks.db"));
     },
-    problem: /^service web: it cannot reach db: it looks up the name tasks.db, but service db has no network/,
+    problem:
+      /^service web: it cannot reach db: service web cannot resolve the name tasks.db, because service db has no network/,
     command: /^tsctl network create db-net && /,
     helps: resolvesAfter,
   },

@@ -18,7 +18,7 @@ const ROUTER = [
   "traefik.http.routers.web.middlewares=auth",
   "traefik.http.services.web.loadbalancer.server.port=80",
 ];
-const WARNING = "route a.test has no tswarm label that does the job of Traefik's middleware auth";
+const WARNING = `tswarm ignores Traefik's labels, so route a.test is served without the middleware "auth"`;
 
 test("a route without Traefik's password gets a warning, until the printed commands have run", async (t) => {
   const { socket } = await TestCluster.start(t, 0);
@@ -71,7 +71,7 @@ test("what is not converted fails the command, and cannot be deployed", async (t
   const labels = stdout.match(/tswarm\..*/g) ?? [];
   t.regex(
     oneLine((await deploy([...ROUTER, ...labels])).stderr),
-    /nothing was changed: .*policy unconverted-auth does not exist; "tsctl ingress convert" wrote this name/,
+    /nothing was changed: .*policy unconverted-auth does not exist; that name is a placeholder for Traefik's middleware or router "auth"/,
   );
   t.regex(
     (await deploy([...ROUTER, ...labels.slice(0, -1)])).stderr,

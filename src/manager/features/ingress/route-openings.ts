@@ -21,7 +21,7 @@ const NO_RULES = RouteRules.fromPartial({});
 
 /** The ways in which rules admit more clients. Nobody can tell which of two passwords or login services is stricter, so another one does not count. */
 const LOSSES: readonly (readonly [text: string, isLost: (before: RouteRules, after: RouteRules) => boolean])[] = [
-  ["no longer denies requests", (before) => before.denies === true],
+  ["was blocked (403 for every request), and this change lifts the block", (before) => before.denies === true],
   ["no longer asks for a password", (before, after) => Boolean(before.basicAuth && !after.basicAuth)],
   ["no longer asks for a login", (before, after) => Boolean(before.forwardAuth && !after.forwardAuth)],
   [
