@@ -33,7 +33,8 @@ if [ ! -e etc/systemd/system/bed.target ]; then
   # Each installation and removal would have man-db look at all manual pages of this machine.
   rm -f var/lib/man-db/auto-update
   mkdir etc/systemd/system
-  [ -e usr/bin/node ] || ln -s "$node" usr/bin/node
+  # This machine may have an older Node there.
+  [ "$node" = /usr/bin/node ] || ln -sf "$node" usr/bin/node
   cat >etc/systemd/system/bed.target <<'UNIT'
 [Unit]
 Wants=systemd-journald.service systemd-journald.socket systemd-tmpfiles-setup.service
