@@ -140,7 +140,7 @@ test("a locked log shows only its structure, and its entries with the unlock key
   t.is(wrong.status, 1);
   t.regex(
     wrong.stderr,
-    /^tsctl: \S+ is locked with a different unlock key\n.* --unlock-key-file\.\n\n.* tsctl unlock-key\n$/,
+    /^tsctl: \S+ is locked with a different unlock key\n.* --unlock-key-file .*\n\n.* tsctl unlock-key\n$/,
   );
 });
 

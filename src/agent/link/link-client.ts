@@ -7,7 +7,7 @@ import { type ClientDuplexStream, status } from "@grpc/grpc-js";
 import type { AgentMessage, ManagerMessage } from "../../api/generated/tswarm/v1/link.js";
 import type { Log } from "../../log/log.js";
 import type { CallConnection, CallServer } from "../calls/call-server.js";
-import { connectionLine } from "../session/connection-line.js";
+import { connectionLine } from "../connection-line.js";
 import type { RelayDirectory } from "./relay-directory.js";
 
 /** How the use of a manager failed. */

@@ -7,9 +7,9 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Clock } from "../../async/clock.js";
 import type { Log } from "../../log/log.js";
 import { callUnary } from "../../rpc/client-call.js";
+import { connectionLine } from "../connection-line.js";
 import { backOffMs } from "../retry-backoff.js";
 import type { TaskLogs } from "../runtime/task-logs.js";
-import { connectionLine } from "../session/connection-line.js";
 import { openPublisher } from "./log-publisher.js";
 import { LogSubscription } from "./log-subscription.js";
 

@@ -6,8 +6,8 @@
  */
 import type { SessionMessage } from "../../api/generated/docker/swarmkit/v1/dispatcher.js";
 import type { TaskStatus } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { connectionLine } from "../connection-line.js";
 import { backOffMs, MAX_RETRY_BACKOFF_MS } from "../retry-backoff.js";
-import { connectionLine } from "./connection-line.js";
 import type { SessionFailure } from "./dispatcher-transport.js";
 import { type StatusBatch, StatusQueue } from "./status-queue.js";
 

@@ -11,7 +11,7 @@ const NOT_STARTED = { fatal: "cannot start", temporary: "cannot start yet, and t
 const OUTCOMES: Readonly<Record<ControllerCall, Readonly<Record<Kind, string>>>> = {
   prepare: NOT_STARTED,
   start: NOT_STARTED,
-  wait: { fatal: "has failed", temporary: "cannot be monitored for now, and tswarmd tries again" },
+  wait: { fatal: "has failed", temporary: "cannot be monitored at the moment, and tswarmd tries again" },
   shutdown: { fatal: "could not be stopped", temporary: "could not be stopped yet, and tswarmd tries again" },
 };
 

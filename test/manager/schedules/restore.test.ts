@@ -104,5 +104,5 @@ test("a notification says that the schedules are paused", async (t) => {
     t.like(await execute(["-s", lost.socket, "notify", "add", "team", "--url-secret", "url"]), { status: 0 });
   });
   await job.pass(360);
-  t.regex(bodies.join("\n"), /the schedule of job "report" is paused/);
+  t.regex(bodies.join("\n"), /the schedule of job \\"report\\" is paused/);
 });

@@ -1,5 +1,5 @@
 /** Words a failed connection to a manager for the node's log. Only the wording depends on these patterns. Pure. */
-import { plainConnectionError } from "../../log/connection-error.js";
+import { plainConnectionError } from "../log/connection-error.js";
 
 /** The name of the call and gRPC's status, as in "stream: UNAVAILABLE: " and "14 UNAVAILABLE: ". */
 const STATUS = /^(?:(?:stream|heartbeat|status update): |\d+ )[A-Z_]+: /;
