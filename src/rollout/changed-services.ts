@@ -43,7 +43,7 @@ export function checkUnchanged(before: Service, present: Service, spec?: Service
 
 export function removedError(name: string): ClientError {
   return new ClientError(
-    `another command has removed the service ${name} in the meantime; deploy again if you still need that service`,
+    `another command has removed the service ${name} in the meantime; deploy again if you still need ${name}`,
   );
 }
 
@@ -57,9 +57,12 @@ function checkNotWider(before: Service, present: Service, spec?: ServiceSpec): v
   if (!isWider(before.spec!) || (spec && !isWider(spec))) return;
   const { kept, lost, obstacle } = safeRollback(present.spec, before.spec!).notes;
   const named = [kept, lost].filter(Boolean).join(", ");
-  const effect = obstacle?.kind === "would-open" ? ` and open ${obstacle.text} again` : named && ` (${named})`;
+  const detail = obstacle?.kind === "would-open" ? ` (for ${obstacle.text})` : named && ` (${named})`;
+  const [outcome, place] = spec
+    ? ["updated", "your Compose files"]
+    : ["stopped or removed", `any service that replaces ${serviceName(present)} in your Compose files`];
   throw new ClientError(
-    `service ${serviceName(present)} was not ${spec ? "updated" : "stopped or removed"}, because that would remove a restriction of access${effect}; the restriction was added after this deployment was planned; add the restriction to your Compose files, and deploy again`,
+    `service ${serviceName(present)} was not ${outcome}, because someone restricted access to it${detail} after this deployment was planned; the deployment would have dropped that restriction; add the restriction to ${place}, and deploy again`,
   );
 }
 

@@ -1,12 +1,13 @@
 /** Keeps an undo from stopping a task that may be migrating its data. The other services go back meanwhile. */
 import { getOrAdd } from "../async/get-or-add.js";
+import { MAY_BE_MIGRATING } from "../model/status/update-wording.js";
 import { progressDeadlineMs } from "../model/updates/progress-deadline.js";
 import type { ServiceView } from "../operations/convergence/view.js";
 import { ClientError } from "../operations/failure.js";
 import type { RolloutPlan } from "./steps.js";
 
 export function migrationText(service: string): string {
-  return `the new version of service ${service} may be migrating its data, and a rollback would interrupt that; this is only a precaution, taken when a new version runs but has not yet answered successfully`;
+  return `the new version of service ${service} ${MAY_BE_MIGRATING}`;
 }
 
 /** Says why the undo gives up, and what to check before a rollback by hand. */

@@ -29,7 +29,7 @@ export function undoObstacle(
   if (!failure) return undefined;
   const named = [...view.services.values()].find(({ service }) => service.spec?.annotations?.name === failure.service);
   if (named && mayBeLocked(named.tasks))
-    return `service ${failure.service} answers requests with 403 Forbidden; if the new version blocks visitors on purpose, a rollback would let them in again`;
+    return `the 403 from service ${failure.service} may be a deliberate block, which a rollback would lift`;
   // After any other failure, the undo waits for such a task.
   const hasTimedOut = !failure.service || failure.route || failure.report?.report?.cause?.kind === "deadline";
   const suspected = changes.filter(({ name }) => hasTimedOut && (failure.service || name) === name);
@@ -40,13 +40,9 @@ export function undoObstacle(
 /**
  * Finds the services that a default undo leaves on their new image. That image may have converted data, which the old
  * one could damage or fail to read.
- * @returns the reasons, by the services' names
+ * @returns their names
  */
-export function keptImages(
-  plan: DeploymentPlan,
-  targets: readonly UndoTarget[],
-  view: StackView,
-): ReadonlyMap<string, string> {
+export function keptImages(plan: DeploymentPlan, targets: readonly UndoTarget[], view: StackView): readonly string[] {
   const changed = (plan.isDefaultUndo ? targets : []).flatMap((target) => {
     const planned = plan.services.find(({ name }) => name === target.name);
     const own = view.services.get(target.id);
@@ -57,14 +53,12 @@ export function keptImages(
     const isRenamed = imageText(target) !== imageText(own.service);
     const isNew = was && is ? was !== is : isRenamed || planned?.resolve === ResolveImages.ALWAYS;
     if (!isNew) return [];
-    const reason = later.some(hasStarted) && whyKept(own, old, planned?.isBuilt === true);
-    return { name: target.name, image: is ?? imageText(own.service), reason };
+    const isRisky = later.some(hasStarted) && mayHaveConverted(own, old, planned?.isBuilt === true);
+    return { name: target.name, image: is ?? imageText(own.service), isRisky };
   });
-  const kept = changed.flatMap(({ name, image, reason }): [string, string][] => {
-    const first = changed.find((other) => other.reason && other.image === image);
-    return first ? [[name, reason || `it shares that image with ${first.name}`]] : [];
-  });
-  return new Map(kept);
+  return changed
+    .filter(({ image }) => changed.some((other) => other.isRisky && other.image === image))
+    .map(({ name }) => name);
 }
 
 /** Names a service that has started with another image on the data of the one that it replaces. */
@@ -85,13 +79,10 @@ export function convertingSuccessor(
     )?.name;
 }
 
-function whyKept({ service, tasks }: ServiceView, old: readonly Task[], isBuilt: boolean): string | undefined {
-  if (writesToVolume(service.spec))
-    return "that image has already run, and may have migrated the data in the volume to a format that the old image cannot read";
+function mayHaveConverted({ service, tasks }: ServiceView, old: readonly Task[], isBuilt: boolean): boolean {
+  if (writesToVolume(service.spec)) return true;
   const hasPassingTask = old.some((task) => isRunningWanted(task) && checkResults(task).every(passes));
-  return isBuilt || (hasPassingTask && !mayBeMigrating(tasks))
-    ? undefined
-    : "that image has already run, and may have migrated the service's data to a format that the old image cannot read";
+  return !isBuilt && (!hasPassingTask || mayBeMigrating(tasks));
 }
 
 /** A task that is told to run may start before the undo has reached its node. */

@@ -8,8 +8,8 @@ import { routeSecrets } from "./plan/payload-versions.js";
 /** Ends the note on a migration. tsctl tells by these words that the undo was partial. */
 export const MIGRATIONS_STAY = "migrations are not undone";
 
-/** @returns no value, only names. It is empty if no secret and no variable goes back. */
-export function returningValues(name: string, present: ServiceSpec, earlier: ServiceSpec): readonly string[] {
+/** Completes "the rollback …", with names but no value. It is empty if no secret and no variable goes back. */
+export function returningValues(present: ServiceSpec, earlier: ServiceSpec): readonly string[] {
   const [now, then] = [present, earlier].map(({ task }) => readWorkload(task).settings);
   const differing = [...now!.env, ...then!.env].filter((one) => !now!.env.includes(one) || !then!.env.includes(one));
   const variables = new Set(differing.map((one) => one.split("=")[0]!));
@@ -24,7 +24,18 @@ export function returningValues(name: string, present: ServiceSpec, earlier: Ser
     ...listed("secret", new Set(secrets)).map((text) => `puts back the earlier ${text}`),
     ...listed("environment variable", earlierOnes).map((text) => `puts back the earlier ${values} of the ${text}`),
     ...listed("environment variable", added).map((text) => `removes the newly added ${text}`),
-  ].map((text) => `in service ${name}, the rollback ${text}`);
+  ];
+}
+
+/** Says each result of {@link returningValues} once, for all services that it applies to. */
+export function valueNotes(values: readonly { readonly name: string; readonly text: string }[]): readonly string[] {
+  return [...Map.groupBy(values, ({ text }) => text)].map(
+    ([text, alike]) => `in ${servicesText(alike.map(({ name }) => name))}, the rollback ${text}`,
+  );
+}
+
+export function servicesText(names: readonly string[]): string {
+  return listed("service", new Set(names)).join();
 }
 
 /** Whether a route uses this secret. It takes the newest version, so a removal would bring an old password back. */

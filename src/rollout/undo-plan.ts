@@ -11,18 +11,17 @@ import {
 import { isJob } from "../model/service-spec.js";
 import { isStopped } from "../model/stacks/handover-stop.js";
 import { isStoppedByUser } from "../model/stacks/user-stop.js";
-import { rollbackNote } from "../model/status/update-wording.js";
+import { MAY_BE_MIGRATING, rollbackNote } from "../model/status/update-wording.js";
 import { hasLeftPrevious, lastConverged } from "../model/updates/last-converged.js";
 import { rerunsSchemaMigration, versionToRestore } from "../model/updates/rollback-target.js";
 import { safeRollback } from "../model/updates/safe-rollback.js";
 import { ClientError } from "../operations/failure.js";
 import { specDifferences } from "./changed-services.js";
-import { migrationText } from "./migration-wait.js";
 import { isRolledBack } from "./progress/concurrent-changes.js";
 import type { StackView } from "./progress/stack-view.js";
 import type { RolloutPlan, RolloutService } from "./steps.js";
 import { convertingSuccessor, keptImages, sparedBy } from "./undo-limits.js";
-import { isRouteSecret, MIGRATIONS_STAY, returningValues } from "./undo-notes.js";
+import { isRouteSecret, MIGRATIONS_STAY, returningValues, servicesText, valueNotes } from "./undo-notes.js";
 
 export interface Undo {
   readonly plan: RolloutPlan;
@@ -98,15 +97,19 @@ export function planUndo(
     throw new ClientError(
       `service ${successor} has already run a new image, which may have migrated the data in its volume to a format that the old image cannot read`,
     );
-  const kept = keptServices(failed, all, view, guards);
-  const targets = all.filter(({ name }) => !kept.has(name));
-  if (targets.length === 0 && kept.size > 0) throw new ClientError([...kept.values()].join("; "));
+  const spared = keptServices(failed, all, view, guards);
+  const kept = spared.flatMap(({ names }) => names);
+  const targets = all.filter(({ name }) => !kept.includes(name));
+  if (targets.length === 0 && kept.length > 0) throw new ClientError(spared.map(({ reason }) => reason).join("; "));
   const oldServices = targets.filter(({ successors }) => successors.length > 0);
   const pruned = oldServices.find(({ id }) => !view.services.has(id));
   if (pruned) throw new ClientError(`service ${pruned.name} is already removed`);
   const newNames = oldServices.flatMap(({ successors }) => successors.map(({ name }) => name));
   const awaited = oldServices.filter(({ successors }) => successors.every(({ isNew }) => isNew));
-  const notes = [...kept.values()];
+  const notes = spared.map(
+    ({ names, reason }) => `the ${servicesText(names)} ${names.length > 1 ? "were" : "was"} not rolled back; ${reason}`,
+  );
+  const values: { name: string; text: string }[] = [];
   const networkOf = (target: string) => networks.find(({ id }) => id === target)?.spec;
   const services = targets.flatMap((recorded): RolloutService[] => {
     const { id, name, hasReplicas, successors } = recorded;
@@ -130,7 +133,7 @@ export function planUndo(
     const note = rollbackNote(name, rollbackNotes);
     if (!spec) throw new ClientError(note ?? `service ${name}`);
     if (note) notes.push(note);
-    notes.push(...returningValues(name, before.spec, spec));
+    values.push(...returningValues(before.spec, spec).map((text) => ({ name, text })));
     const [first, condition] =
       successors.length > 0 ? [successors, "released"] : [newNames.includes(name) ? [] : awaited, "healthy"];
     const dependsOn = first.map((one) => ({ service: one.name, condition }));
@@ -138,6 +141,7 @@ export function planUndo(
     const planned = PlannedService.fromPartial({ name, key: name, hasReplicas, dependsOn });
     return [{ ...planned, before, spec: isRestored ? undefined : spec, target }];
   });
+  notes.push(...valueNotes(values));
   const { stack, timeoutMs, prepared } = failed;
   const remaining = [...view.services.values()].flatMap(({ service: { id, spec } }) => {
     const target = targets.find((one) => one.id === id);
@@ -146,30 +150,31 @@ export function planUndo(
   const obsolete = prepared.filter((one) => one.action === "created" && !isRouteSecret(one, stack, remaining));
   const removals = targets.flatMap(({ id, spec }) => (spec ? [] : (view.services.get(id)?.service ?? [])));
   const own = { services, removals, obsolete, isUndo: true, spares: sparedBy(failed) };
-  return { plan: { ...DeploymentPlan.fromPartial({ stack, timeoutMs }), ...own }, notes, kept: [...kept.keys()] };
+  return { plan: { ...DeploymentPlan.fromPartial({ stack, timeoutMs }), ...own }, notes, kept };
 }
 
-/** @returns a line for each service that the undo leaves alone, by its name */
+/** Finds the services that the undo leaves alone. Those with a new image share one reason. */
 function keptServices(
   failed: DeploymentPlan,
   targets: readonly UndoTarget[],
   view: StackView,
   guards: readonly string[],
-): ReadonlyMap<string, string> {
+): readonly { names: readonly string[]; reason: string }[] {
   const images = keptImages(failed, targets, view);
   const successors = targets.flatMap((one) => one.successors.map(({ name }) => name));
-  const lines = targets.flatMap(({ id, name, spec }): [string, string][] => {
-    if (images.has(name)) return [[name, `service ${name} keeps its new image, because ${images.get(name)}`]];
+  const others = targets.flatMap(({ id, name, spec }) => {
     // The old service of a handover cannot return beside the new one.
-    if (spec || successors.includes(name)) return [];
+    if (images.includes(name) || spec || successors.includes(name)) return [];
     if (guards.includes(name))
-      return [
-        [
-          name,
-          `the new service ${name} is kept, because its access rules also protect a route of another service; if you remove ${name}, that route loses this protection`,
-        ],
-      ];
-    return sparedBy(failed)(view.services.get(id)?.tasks ?? []) ? [[name, migrationText(name)]] : [];
+      return {
+        names: [name],
+        reason: `a route of another service would lose its protection without the access rules of ${name}`,
+      };
+    const isMigrating = sparedBy(failed)(view.services.get(id)?.tasks ?? []);
+    return isMigrating ? { names: [name], reason: `the new service ${name} ${MAY_BE_MIGRATING}` } : [];
   });
-  return new Map(lines);
+  if (images.length === 0) return others;
+  const [image, has] = images.length > 1 ? ["images", "have"] : ["image", "has"];
+  const reason = `the new ${image} of ${servicesText(images)} ${has} already run, and may have migrated data to a format that the old ${image} cannot read`;
+  return [{ names: images, reason }, ...others];
 }

@@ -11,7 +11,7 @@ test("only the service that has failed is not said to run its release", (t) => {
   t.deepEqual(runningLines(entries, { release: 1, service: "" }), ["All services run the new release 1."]);
   t.deepEqual(runningLines(entries, { release: 1, service: "", changed: ["shop_db"] }), [
     "The service shop_db runs the new release 1.",
-    "The service shop_web keeps its previous settings, which are also recorded in release 1.",
+    "The service shop_web is unchanged in release 1.",
   ]);
   for (const failed of [{ release: 2, service: "shop_web" }, undefined])
     t.deepEqual(runningLines(entries, failed), ["All services run release 1."]);

@@ -142,7 +142,7 @@ export function leftoversText(stack: string, { changes }: StackDisplay): string 
 }
 
 function supersededText({ stack, supersededBy }: Deployment): string {
-  return `a newer deployment by ${authorText(supersededBy)} has superseded this one; to see both, run "tsctl stack history ${stack}"`;
+  return `a newer deployment by ${authorText(supersededBy)} has superseded this one; to see both deployments, run "tsctl stack history ${stack}"`;
 }
 
 /** Describes the end of a deployment that has not failed by itself. */

@@ -130,11 +130,13 @@ function blockerClauses(blocker: Blocker, findTask: FindTask, quote: Quote): rea
 /** Begins the clause on a service whose own rollback outlasts the deployment. An undo of the stack makes it obsolete. */
 export const SLOW_ROLLBACK = "the service's automatic rollback has not finished";
 
+/** Completes "the new version …". */
+export const MAY_BE_MIGRATING = "may be migrating its data (it runs, but has not answered successfully yet)";
+
 /** Says what the rollback of a service keeps or loses, or why there is none; undefined for a plain rollback. */
 export function rollbackNote(name: string, { kept, ...others }: RollbackNotes): string | undefined {
   const ofKept =
-    kept &&
-    `as an exception, the rollback leaves the ${kept} of service ${name} unchanged, because the earlier setting would allow more access`;
+    kept && `as an exception, service ${name} keeps its new ${kept}, because going back would allow more access`;
   return [ofKept, notesAbout(`service ${name}`, others)].filter(Boolean).join("; ") || undefined;
 }
 

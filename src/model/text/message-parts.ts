@@ -88,7 +88,7 @@ export function asSentence(clause: string): string {
 
 /** Whether a clause tells the reader what to do, so that it belongs after the facts. */
 export function isAdvice(clause: string): boolean {
-  return /^(?:to|add|correct|create|deploy|repeat|otherwise|if that answer) /.test(clause);
+  return /^(?:to|add|correct|create|deploy|repeat|otherwise) /.test(clause);
 }
 
 export function hintOf(clause: string | undefined): Hint | undefined {

@@ -20,7 +20,7 @@ export class RouteCheckWait {
       const check = upToDate.has(task.id) && startingCheck(task);
       if (!check || nowMs - getOrAdd(this.#sinceMs, task.id, () => nowMs) < limitMs) continue;
       const name = serviceName(service);
-      const advice = `if that answer to the route check is expected, change the label ${routeLabel(check.route, "check")}; to see the log, run "tsctl service logs ${name}"`;
+      const advice = `if that is expected, set the label ${routeLabel(check.route, "check")} to another path, or to none; to see the log, run "tsctl service logs ${name}"`;
       return `service ${name} has not passed its route check in ${deadlineText(limitMs)}: task ${taskLabel(task)} ${answerText(check)}; ${advice}`;
     }
     return undefined;

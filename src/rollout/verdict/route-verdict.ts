@@ -170,7 +170,7 @@ function routeError(fault: RouteFault, limitMs: number): RolloutError {
   const { view, task, result, wasBroken } = fault;
   const name = serviceName(view.service);
   const deadline = deadlineText(limitMs);
-  const advice = `if that answer to the route check is intended, change the label ${routeLabel(result.route, "check")}`;
+  const advice = `if that is expected, set the label ${routeLabel(result.route, "check")} to another path, or to none`;
   const message = `service ${name} has not passed its route check in ${deadline}; the task ${taskName(task)} ${faultText(fault)}; ${advice}`;
   const blocker = { kind: "check", taskId: task.id, text: answerText(result) } as const;
   const updateCause: UpdateCause = { kind: "deadline", deadline, blocker };

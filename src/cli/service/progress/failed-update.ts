@@ -4,6 +4,7 @@ import { isJob } from "../../../model/service-spec.js";
 import { readUpdate, type UpdateReport } from "../../../model/status/update-report.js";
 import type { FindTask } from "../../../model/status/update-wording.js";
 import type { Hint } from "../../../model/text/message-parts.js";
+import { NO_PASSING_TASK } from "../../../model/updates/awaited-checks.js";
 import type { Connection } from "../../../operations/connection.js";
 import { endedUpdate } from "../../../operations/convergence/assess.js";
 import type { ServiceView } from "../../../operations/convergence/view.js";
@@ -47,12 +48,14 @@ export class FailedUpdate {
     const task = findTask(taskId);
     const log = task ? errorExcerpt(await lastLines(connection, taskId, READ_LOG_LINES, now), SHOWN_LOG_LINES) : [];
     const [name, job] = [serviceName(service), stepJobOf(report?.cause)];
-    const canRollBack = failure.kind === "update-paused" && service.previousSpec !== undefined && !report?.obstacle;
+    const canRollBack = failure.kind === "update-paused" && service.previousSpec !== undefined;
+    const rollBack = `tsctl service rollback ${name}`;
     const hints: (Hint | false)[] = [
       log.length > 0 && ["To see the whole log", `tsctl service logs ${taskId}`],
       job !== undefined && ["To see the step's log", `tsctl service logs ${job}`],
       ["To see what is wrong", `tsctl why ${name}`],
-      canRollBack && ["To roll the service back", `tsctl service rollback ${name}`],
+      canRollBack && !report?.obstacle && ["To roll the service back", rollBack],
+      canRollBack && report?.obstacle?.text === NO_PASSING_TASK && ["To roll back, if no migration runs", rollBack],
     ];
     return new DetailedError(
       failureHeadline(failure),

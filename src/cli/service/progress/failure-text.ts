@@ -10,7 +10,7 @@ import {
   type UpdateFailure,
   type UpdateReport,
 } from "../../../model/status/update-report.js";
-import { causeClauses, type FindTask, withArticle } from "../../../model/status/update-wording.js";
+import { causeClauses, type FindTask, MAY_BE_MIGRATING, withArticle } from "../../../model/status/update-wording.js";
 import { asSentence, clausesOf } from "../../../model/text/message-parts.js";
 import { COMPLETED_TASK, NO_PASSING_TASK } from "../../../model/updates/awaited-checks.js";
 
@@ -30,9 +30,13 @@ export function failureHeadline(failure: UpdateFailure): string {
 export function shownFailure(message: string): string {
   const failure = readUpdateFailure({ message, report: undefined });
   if (failure.kind === "other") return message;
-  const clauses = reportClauses(failure.report, () => undefined).map(withArticle);
+  const isRollback = failure.kind === "rollback-paused";
+  // "A new task" would be taken for one of the new version.
+  const task = isRollback ? { place: "of the earlier version", reason: "" } : undefined;
+  const clauses = reportClauses(failure.report, () => task).map(withArticle);
   const isStuck = failure.report?.cause?.kind === "steps-not-passed";
-  const hints = isStuck ? [`to see the state of the service, run "tsctl why ${failure.service}"`] : [];
+  const ofTasks = isRollback ? [`to see the errors, run "tsctl service ps --no-trunc ${failure.service}"`] : [];
+  const hints = isStuck ? [`to see the state of the service, run "tsctl why ${failure.service}"`] : ofTasks;
   return [failureHeadline(failure), ...clauses, ...hints].join("; ");
 }
 
@@ -59,14 +63,9 @@ export function reportClauses(report: UpdateReport | undefined, findTask: FindTa
   if (!report) return [];
   if (report.kind === "other") return clausesOf(report.quote);
   const notes = notesText(report)
-    .replace(
-      `the previous version's ${COMPLETED_TASK}`,
-      "a rollback would run the previous version's completed task a second time",
-    )
-    .replace(
-      `the previous version's ${NO_PASSING_TASK}`,
-      "a rollback would interrupt the new version, which may be migrating its data; this is only a precaution, taken when the new version runs but no task, old or new, answers successfully",
-    );
+    .replace("no previous spec", "no earlier version")
+    .replace(`the previous version's ${COMPLETED_TASK}`, "that would run its earlier, completed task again")
+    .replace(`the previous version's ${NO_PASSING_TASK}`, `the new version ${MAY_BE_MIGRATING}`);
   return [...(report.cause ? causeClauses(report.cause, findTask) : []), ...clausesOf(notes)];
 }
 

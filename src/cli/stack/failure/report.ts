@@ -16,6 +16,9 @@ import { causeClausesOf, type FailureCause } from "./cause.js";
 
 const MAX_NAMED_SERVICES = 20;
 
+type Predicate = readonly [ofOne: string, ofSeveral: string];
+const DOWN: Predicate = ["is down (no running task)", "are down (no running task)"];
+
 export interface FailedDeployment {
   readonly deployment: Deployment;
   readonly cause: FailureCause;
@@ -29,7 +32,8 @@ export interface FailedDeployment {
 
 export function failureError(failed: FailedDeployment): DetailedError {
   const { deployment, cause, notes } = failed;
-  const { state, release, restores, undoNotes } = deployment;
+  const { state, release, undoNotes } = deployment;
+  const { obstacle } = readUpdateFailure(cause.failure).report ?? {};
   const isUndone = state === State.ROLLED_BACK;
   const causes = causeLines(deployment, cause);
   const outcome = [undoFailureText(deployment), ...notes].flatMap(clausesOf);
@@ -41,13 +45,15 @@ export function failureError(failed: FailedDeployment): DetailedError {
     ...factsOf(causes),
     ...logLines(cause.place, cause.log),
     ...factsOf(outcome),
-    ...(restores && release ? [`This rollback is recorded as release ${release}, a copy of release ${restores}.`] : []),
     ...stateLines(failed),
     ...factsOf(ofUndo),
-    ...(wayBack(failed) && readUpdateFailure(cause.failure).report?.obstacle?.text === COMPLETED_TASK
-      ? ["The rollback command below skips completed migrations, and does not run them again."]
+    ...keptLines(failed),
+    ...(wayBack(failed) && obstacle?.text === COMPLETED_TASK
+      ? ["Unlike an automatic rollback, the command below does not run completed migrations again."]
       : []),
-    ...(release === 1 && !isUndone ? ["There is no earlier release to return to."] : []),
+    ...(release === 1 && !isUndone && obstacle?.kind !== "no-previous"
+      ? ["There is no earlier release to return to."]
+      : []),
     ...advice.filter((one) => !hintOf(one)).map(failureSentence),
   ];
   const hints = [...advice.map(hintOf).filter((hint) => hint !== undefined), ...hintsOf(failed)];
@@ -92,6 +98,7 @@ function causeLines(deployment: Deployment, cause: FailureCause): readonly strin
   if (route && task) {
     const { status, route: name } = route.result!;
     const isLostPage = status === FORBIDDEN || status === 404;
+    const elsewhere = ", so the cause may be in a service that it uses";
     return [
       `task ${place} ${task.reason}`,
       ...(task.reason.includes(NO_CONNECTIONS)
@@ -99,15 +106,13 @@ function causeLines(deployment: Deployment, cause: FailureCause): readonly strin
             `the routed port is the one to which the proxy sends requests, and the label ${routeLabel(name, "port")} sets it`,
           ]
         : []),
+      ...(isLostPage
+        ? [`if ${status} is expected there, set the label ${routeLabel(name, "check")} to another path, or to none`]
+        : []),
       ...(route.wasBroken ? [`this route was already failing before this ${what}`] : []),
       ...(changedServices(deployment).includes(failure.service)
         ? []
-        : [`this ${what} did not change the service ${failure.service}, but checks all routes of the stack`]),
-      ...(isLostPage
-        ? [
-            `if that answer to the route check is intended, set the label ${routeLabel(name, "check")} to another path, or to none`,
-          ]
-        : []),
+        : [`service ${failure.service} itself was not changed${route.wasBroken ? "" : elsewhere}`]),
     ];
   }
   return causeClausesOf(cause, deployment.state === State.ROLLED_BACK);
@@ -122,7 +127,7 @@ function changedServices({ changes }: Deployment): readonly string[] {
 function stateLines(failed: FailedDeployment): readonly string[] {
   const { deployment, cause, releases } = failed;
   if (!releases?.running) return withoutReleases(deployment);
-  const { release, state, undoChanges } = deployment;
+  const { release, restores, state, undoChanges } = deployment;
   const { entries } = releases.running;
   const removed = undoChanges
     .filter(({ kind, action }) => kind === "service" && action === "removed")
@@ -130,16 +135,51 @@ function stateLines(failed: FailedDeployment): readonly string[] {
   if (entries.length === 0 && state === State.ROLLED_BACK && removed.length > 0)
     return ["All services of the stack were new, so the rollback has removed them."];
   const changed = changedServices(deployment);
+  if (restores && entries.length > 0) return rollbackLines(entries, deployment);
   const isAnyGone = changed.some((name) => !removed.includes(name) && !entries.some(({ service }) => service === name));
   const all = isAnyGone ? "All remaining services" : "All services";
   const left = isFullyUndone(deployment) ? undefined : { release, service: cause.failure.service, changed };
   return runningLines(entries, left, (version) => {
     if (!wayBack(failed)?.isRunning) return [`${all} run ${version}.`];
     return [
-      `${all} still run ${version}.`,
-      `Until you roll back, a new or restarted task may use the failed ${release ? `release ${release}` : "version"}.`,
+      `The running tasks are still those of ${version}.`,
+      `But the services may already be set to the failed ${release ? `release ${release}` : "version"}, which a restarted task would then use.`,
     ];
   });
+}
+
+/** Says how far a rollback by hand has come. The number under which it is recorded would only confuse. */
+function rollbackLines(entries: readonly RunningReleases_Entry[], deployment: Deployment): readonly string[] {
+  const { release, restores } = deployment;
+  const changed = changedServices(deployment);
+  const outcomeOf = ({ service, numbers, isDown }: RunningReleases_Entry): Predicate => {
+    if (isDown) return DOWN;
+    const shown = [...new Set(numbers.map((number) => (number > 0 && number === release ? restores : number)))];
+    const releases = `${shown.length > 1 ? "a mix of " : ""}${releasesText(shown)}`;
+    if (changed.includes(service)) return [`now runs ${releases}`, `now run ${releases}`];
+    if (numbers.includes(release)) return ["was not changed", "were not changed"];
+    return [`was not changed, and runs ${releases}`, `were not changed, and run ${releases}`];
+  };
+  return [...Map.groupBy(entries, (one) => outcomeOf(one)[0]).values()].map((alike) =>
+    servicesLine(alike, outcomeOf(alike[0]!)),
+  );
+}
+
+function servicesLine(alike: readonly RunningReleases_Entry[], [ofOne, ofSeveral]: Predicate): string {
+  const names = firstFew(alike.map(({ service }) => service).sort(), MAX_NAMED_SERVICES);
+  return alike.length > 1 ? `The services ${names} ${ofSeveral}.` : `The service ${names} ${ofOne}.`;
+}
+
+/** Says what a rollback by hand does to the services that the automatic one has spared. */
+function keptLines(failed: FailedDeployment): readonly string[] {
+  const back = wayBack(failed);
+  const target = failed.releases?.releases.find(({ number }) => number === back?.release);
+  if (!target) return [];
+  const byEffect = Map.groupBy(failed.deployment.kept?.names ?? [], (name) =>
+    target.services.some((one) => one.name === name) ? "rolls back" : "removes",
+  );
+  const effects = [...byEffect].map(([effect, names]) => `${effect} ${firstFew(names, MAX_NAMED_SERVICES)}`);
+  return effects.length > 0 ? [`The command below ${effects.join(" and ")} despite this risk.`] : [];
 }
 
 /**
@@ -167,20 +207,20 @@ export function runningLines(
   const byRelease = [...Map.groupBy(entries.filter(isPlain), ({ numbers }) => numbers[0]!)].sort(([a], [b]) => a - b);
   const versionText = (number: number): string => `${isNew(number) ? "the new " : ""}${releasesText([number])}`;
   if (byRelease.length === 1 && entries.every(isPlain)) return allRun(versionText(byRelease[0]![0]));
+  const down = entries.filter(({ isDown }) => isDown);
   return [
-    ...byRelease.map(([number, alike]) => {
-      const names = firstFew(alike.map(({ service }) => service).sort(), MAX_NAMED_SERVICES);
-      return `The ${alike.length > 1 ? `services ${names} run` : `service ${names} runs`} ${versionText(number)}.`;
-    }),
+    ...byRelease.map(([number, alike]) =>
+      servicesLine(alike, [`runs ${versionText(number)}`, `run ${versionText(number)}`]),
+    ),
     ...entries
-      .filter((one) => !isPlain(one))
-      .map(({ service, numbers, isDown }) => {
+      .filter((one) => !isPlain(one) && !one.isDown)
+      .map(({ service, numbers }) => {
         const releases = releasesText(numbers);
-        if (isDown) return `The service ${service} is set to ${releases}, but is down (no running task).`;
         if (numbers.length === 1 && isUntouched(service, numbers[0]!))
-          return `The service ${service} keeps its previous settings, which are also recorded in ${releases}.`;
+          return `The service ${service} is unchanged in ${releases}.`;
         return `The service ${service} ${numbers.length === 1 ? "is left at the failed" : "runs a mix of"} ${releases}.`;
       }),
+    ...(down.length > 0 ? [servicesLine(down, DOWN)] : []),
   ];
 }
 
@@ -204,6 +244,8 @@ function withoutReleases({ state, stack, failure }: Deployment): readonly string
 function wayBack({ deployment, releases }: FailedDeployment): { release: number; isRunning: boolean } | undefined {
   const { state, kept, restores, failure } = deployment;
   const release = lastWorking(releases?.releases ?? []);
+  // A rollback would also take back the newer deployment, which may work.
+  if (state === State.SUPERSEDED) return undefined;
   // A migration that stays is no reason, since no rollback undoes it.
   if (release === undefined || (state === State.ROLLED_BACK && !kept) || restores || failure!.isOld) return undefined;
   // Tasks can all be at the earlier release while their services store the settings of the failed one.
@@ -221,15 +263,16 @@ function whyThatRelease({ deployment, releases }: FailedDeployment, release: num
 
 function hintsOf(failed: FailedDeployment): DetailedError["hints"] {
   const { deployment, cause, releases, hasTask } = failed;
-  const { stack, failure } = deployment;
+  const { stack, failure, undoFailure } = deployment;
   const back = wayBack(failed);
+  const anyway = undoFailure && !hasUndoFailedMidway(deployment) ? " anyway" : "";
   const isAnyDown = releases?.running?.entries.some(({ isDown }) => isDown) === true;
   const hints: (Hint | false)[] = [
     hasTask && cause.log.length > 0 && ["To see the whole log", `tsctl service logs ${cause.task!.id}`],
     failure!.isOld && ["To try it again", `tsctl service update --force ${failure!.service}`],
     (!isFullyUndone(deployment) || isAnyDown) && ["To see what is wrong", `tsctl why ${stack}`],
     back !== undefined && [
-      `To roll back to release ${back.release}${whyThatRelease(failed, back.release)}`,
+      `To roll back${anyway} to release ${back.release}${whyThatRelease(failed, back.release)}`,
       `tsctl stack rollback --to ${back.release} ${stack}`,
     ],
   ];
