@@ -10,9 +10,18 @@ export function outdatesState(held: HeldService, mayChangeSecrets: boolean): boo
   return held.newerNodeIds.length > 0 && (held.hasNewerTasks || (held.newerDigest !== "" && !mayChangeSecrets));
 }
 
-/** Explains how the services of these names can be newer than both the cluster's state and the user's files. */
-export function oldFilesCause(names: string): string {
-  return `the cluster was recovered from an old copy of its state, such as a backup; the running tasks of ${names} have newer settings than that copy, and these files would undo those settings`;
+/** Says what is wrong with files that are older than the running services of these names. */
+export function oldFilesText(names: readonly string[]): string {
+  const running = names.length === 1 ? `service ${names[0]} is` : `services ${names.join(", ")} are`;
+  return `your Compose files would undo newer settings that ${running} running with`;
+}
+
+export const OLD_FILES_CAUSE = "tswarm checks for this because the cluster was recovered, for example from a backup";
+export const OLD_FILES_ANYWAY = "to give up the newer settings and deploy these files, first run";
+
+/** Refuses the removal of a held service's stack. Whoever removes it needs no advice on keeping its settings. */
+export function heldRemovalText({ name, stack }: HeldService): string {
+  return `nothing was removed, because service ${name} has been on hold since the cluster was recovered; a hold protects running tasks that the recovered cluster may have no record of; to remove the stack anyway, lift the hold with "${tsctl("recovery release", stack || name)}", and then repeat your command`;
 }
 
 /** Names a hold and the ways out of it. @param outcome what has become of the request, such as "nothing was changed" */

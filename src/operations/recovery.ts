@@ -6,7 +6,7 @@ import {
   RecoveriesService,
   type Recovery,
 } from "../api/generated/tswarm/v1/recovery.js";
-import { holdText } from "../model/held-services.js";
+import { heldRemovalText, holdText } from "../model/held-services.js";
 import type { Connection } from "./connection.js";
 import { ClientError } from "./failure.js";
 import { unlessOutdated } from "./volumes/pins.js";
@@ -49,4 +49,10 @@ export async function refuseHeld(
 ): Promise<void> {
   const [held] = await heldServices(connection, isMeant);
   if (held) throw new ClientError(holdText(held, outcome));
+}
+
+/** Fails before the removal of a stack that has a held service. @throws ClientError */
+export async function refuseHeldRemoval(connection: Connection, stack: string): Promise<void> {
+  const [held] = await heldServices(connection, (one) => one.stack === stack);
+  if (held) throw new ClientError(heldRemovalText(held));
 }

@@ -28,8 +28,11 @@ test("files that match the recovered state do not end the hold of a service that
     RECOVERIES.put(tx, Recovery.fromPartial({ services }));
   });
 
-  t.regex(await tsctl("up --dry-run"), /your Compose files are older .* will refuse to deploy them/);
-  t.regex(await tsctl("up --no-wait", 1), /older than the running version of shop_web.*recovery release shop_web/s);
+  t.regex(await tsctl("up --dry-run"), /your Compose files would undo newer settings .* will refuse to deploy them/);
+  t.regex(
+    await tsctl("up --no-wait", 1),
+    /newer settings that service shop_web is running with.*recovery release shop_web/s,
+  );
   t.regex(await tsctl("ps"), /shop has been on hold since/);
   t.regex(await tsctl("down", 1), /nothing was removed/);
   write("b");

@@ -65,18 +65,20 @@ async function start(t: ExecutionContext, nodes = 0) {
 const stack = (keys: object = {}) => ({ vpn: { image }, app: { image, ...keys } });
 const SIDECAR = { network_mode: "service:vpn" };
 
-for (const [keys, what, effect] of [
+for (const [keys, what, effect, would] of [
   [
     SIDECAR,
     "its confinement to the network of shop_vpn",
     "stops sending the service's traffic through shop_vpn (network_mode in Compose)",
+    "no longer send its traffic through shop_vpn",
   ],
   [
     { network_mode: "none" },
     "its isolation from all networks",
     "gives network access to a service that had none (network_mode in Compose)",
+    "get network access",
   ],
-  [{ security_opt: ["no-new-privileges"] }, "no-new-privileges", "removes no-new-privileges"],
+  [{ security_opt: ["no-new-privileges"] }, "no-new-privileges", "removes no-new-privileges", "lose no-new-privileges"],
 ] as const) {
   withDocker(`docker takes ${what} only when that is meant, and tsctl brings it back`, async (t) => {
     const { docker, deploy, tsctl, service, openings } = await start(t);
@@ -85,7 +87,7 @@ for (const [keys, what, effect] of [
     const count = (text: string) => text.split(warning).length - 1;
     await tsctl(await deploy(stack(keys)));
     const { spec } = service("app");
-    const refusal = `cannot apply a change that ${effect.replace(/[()]/g, ".")}; .* tswarm.may-drop=${key} `;
+    const refusal = `the update was refused, because the service would ${would}; .* tswarm.may-drop=${key} `;
     await docker.fails(await deploy(stack(keys)), new RegExp(refusal));
     t.is(service("app").spec, spec);
     await docker.docker("service scale --detach shop_app=0");

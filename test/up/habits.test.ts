@@ -79,7 +79,7 @@ for (const [title, prod, flags, wanted] of [
     "a variable that is missing too",
     "services: { db: { user: '${WHO:?}' } }",
     "",
-    /cannot show which settings would change.*\n {4}.*WHO/,
+    /To continue with that file, first fix this error:\n {4}.*WHO/,
   ],
   ["nothing", "services: {}", "", undefined],
 ] as const) {

@@ -1,14 +1,13 @@
 /** A deployment settles the services of its files that are held after a recovery. */
 import type { HeldDeployment, HeldService } from "../../api/generated/tswarm/v1/recovery.js";
-import { oldFilesCause, outdatesState } from "../../model/held-services.js";
-import { asSentence, clausesOf } from "../../model/text/message-parts.js";
+import { OLD_FILES_ANYWAY, OLD_FILES_CAUSE, oldFilesText, outdatesState } from "../../model/held-services.js";
 import { tsctl } from "../../model/text/shell-quote.js";
 import type { Connection } from "../../operations/connection.js";
 import type { ClientError } from "../../operations/failure.js";
 import { nameList } from "../../operations/name-list.js";
 import { endHolds, heldServices, refuseHeld } from "../../operations/recovery.js";
 import type { StackPlan } from "../../rollout/plan/plan.js";
-import { DetailedError } from "../failure.js";
+import { CommandError } from "../failure.js";
 import type { StackDisplay } from "./display.js";
 
 /** The settings of a deployment of held services. */
@@ -50,9 +49,10 @@ export async function holdWarnings(connection: Connection, plan: StackPlan): Pro
   const services = await heldServices(connection, isOf(plan));
   if (services.length === 0) return [];
   const names = nameList(services.map(({ name }) => name));
+  const outdated = outdatedNames(services, plan);
   return [
-    oldFilesRefusal(services, plan)
-      ? `your Compose files are older than the running version of ${names}, so tsctl will refuse to deploy them; ${oldFilesCause(names)}; deploy your newest Compose files instead`
+    outdated.length > 0
+      ? `${oldFilesText(outdated)}, so tsctl will refuse to deploy them; ${OLD_FILES_CAUSE}; deploy your newest Compose files instead`
       : `a deployment replaces the running tasks of ${names}, whose settings may be newer than this plan shows; the cluster was recovered from an old copy of its state, such as a backup; this plan compares your files with that copy, not with the running tasks`,
   ];
 }
@@ -70,18 +70,17 @@ function heldDeployment(held: readonly HeldService[], { services, payloads }: St
   };
 }
 
-/** The leader refuses such files too. This names all services, and serves a dry run, which may not ask to end holds. */
-function oldFilesRefusal(held: readonly HeldService[], plan: StackPlan): ClientError | undefined {
+/** Lists the held services that run with newer settings than the files have. */
+function outdatedNames(held: readonly HeldService[], plan: StackPlan): readonly string[] {
   const { keptNames, changesSecrets } = heldDeployment(held, plan);
-  const older = held.filter((one) => keptNames.includes(one.name) && outdatesState(one, changesSecrets));
-  if (older.length === 0) return undefined;
-  const names = older.map(({ name }) => name);
-  return new DetailedError(
-    `nothing was changed: your Compose files are older than the running version of ${nameList(names)}`,
-    [
-      ...clausesOf(oldFilesCause(nameList(names))).map(asSentence),
-      "Deploy your newest Compose files instead. The old settings may undo later changes, such as a new password.",
-    ],
-    [["To return to the old settings anyway", tsctl("recovery release", ...names)]],
+  return held.flatMap((one) => (keptNames.includes(one.name) && outdatesState(one, changesSecrets) ? one.name : []));
+}
+
+/** The leader refuses such files too, but names only one service. */
+function oldFilesRefusal(held: readonly HeldService[], plan: StackPlan): ClientError | undefined {
+  const names = outdatedNames(held, plan);
+  if (names.length === 0) return undefined;
+  return new CommandError(
+    `nothing was changed: ${oldFilesText(names)}; ${OLD_FILES_CAUSE}; deploy your newest Compose files instead; ${OLD_FILES_ANYWAY} "${tsctl("recovery release", ...names)}"`,
   );
 }

@@ -2,7 +2,7 @@
 
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import { listServices } from "../../operations/objects.js";
-import { refuseHeld } from "../../operations/recovery.js";
+import { refuseHeldRemoval } from "../../operations/recovery.js";
 import { removalWarnings } from "../../operations/warnings/route-warnings.js";
 import { removeStack } from "../../stacks/deploy/remove-stack.js";
 import { beforeRemoval } from "../../stacks/project/removal.js";
@@ -26,7 +26,7 @@ const removeStacks: Action = async (invocation) => {
   let isLeft = false;
   try {
     const failed = await forEachArgument(invocation, async (stack) => {
-      await refuseHeld(connection, (held) => held.stack === stack, "nothing was removed");
+      await refuseHeldRemoval(connection, stack);
       const services = await listServices(connection, { labels: { [STACK_LABEL]: stack } });
       const staying = await stayingVolumes(connection, services);
       for (const line of await removalWarnings(connection, services)) display.warn(line);

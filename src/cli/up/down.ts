@@ -2,7 +2,7 @@
 
 import { meaningConflict } from "../../model/stacks/compose-meaning.js";
 import { listServices } from "../../operations/objects.js";
-import { refuseHeld } from "../../operations/recovery.js";
+import { refuseHeldRemoval } from "../../operations/recovery.js";
 import { findStack } from "../../rollout/clean-up.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, ExitCode, UsageError } from "../failure.js";
@@ -24,7 +24,7 @@ const down: Action = async (invocation) => {
       `"tsctl down" does not accept the name of a service, because it always removes the whole stack; to remove one service, run "tsctl service rm ${name}_${service}"`,
     );
   const connection = await invocation.connect();
-  await refuseHeld(connection, ({ stack }) => stack === name, "nothing was removed");
+  await refuseHeldRemoval(connection, name);
   // A project is named after its folder, so an unrelated stack may have the same name.
   if (meaningConflict(name, true, await listServices(connection)))
     throw new CommandError(

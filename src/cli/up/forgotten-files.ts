@@ -99,19 +99,15 @@ function refusal(
           "in the new order",
           "To use the former order",
         ];
-  const isBroken = effects instanceof ClientError;
+  const message = `nothing was changed: the last "tsctl up" read ${fact}`;
+  const accept = `To continue ${present}, add --accept-defaults.`;
+  if (!(effects instanceof ClientError))
+    return new DetailedError(message, [...effectLines(effects), accept], [[label, command]]);
+  const errorLines = effects.message.split("\n").map((line) => `  ${line}`);
   return new DetailedError(
-    `nothing was changed: the last "tsctl up" read ${fact}`,
-    [
-      ...(isBroken
-        ? [
-            `tsctl cannot show which settings would change, because reading the project ${former} fails:`,
-            ...effects.message.split("\n").map((line) => `  ${line}`),
-          ]
-        : effectLines(effects)),
-      `If you mean to continue ${present}, add --accept-defaults, which turns this check off.`,
-    ],
-    [[isBroken ? `${label}, fix that error and run` : label, command]],
+    message,
+    [accept, `To continue ${former}, first fix this error:`, ...errorLines],
+    [["Then run", command]],
   );
 }
 

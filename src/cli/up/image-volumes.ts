@@ -26,7 +26,7 @@ export async function refuseReplacement(
   if (lost.length === 0) return;
   throw new Refusal(
     lost,
-    'a new task does not get the anonymous volumes of the old task; if you need the files, first copy them out with "tsctl cp"; to go on and start without the files, add --drop-image-volumes; to keep such files in future, mount a named volume at each of these paths',
+    'the files are in an anonymous volume, which is not reused when the service next starts; if you need the files, first copy them out with "tsctl cp"; to continue anyway, add --drop-image-volumes; to keep such files in future, mount a named volume at each of these paths',
   );
 }
 

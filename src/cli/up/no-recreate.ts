@@ -9,6 +9,8 @@ import { shortList } from "../../stacks/compose/warnings.js";
 import type { FlagReader } from "../flag-reader.js";
 import { payloadsOf } from "./selection.js";
 
+const PAYLOAD_FIELD = /^(secret|config) (.+)$/;
+
 export interface KeptServices {
   /** The stack without them, for the stages that choose images and files. */
   readonly others: Stack;
@@ -56,13 +58,18 @@ export function keepExisting(stack: Stack, live: LiveObjects, flags: FlagReader)
 
 /** @param added the services that are not deployed yet */
 function replacementText({ wanted: { name }, changes }: ServicePlan, added: readonly string[]): string {
-  const fields = changes.filter((change) => replacesTasks([change])).map(({ field }) => `"${field}"`);
-  const settings = `the ${fields.length === 1 ? "setting" : "settings"} ${shortList(fields)} of ${name}`;
+  const fields = changes.filter((change) => replacesTasks([change])).map(({ field }) => field);
+  const quoted = shortList(fields.map((field) => `"${field}"`));
+  const change = `the deployment would change the ${fields.length === 1 ? "setting" : "settings"} ${quoted} of ${name}`;
   const fact = `service ${name} would be replaced despite --no-recreate`;
   const accept = `to let ${name} be replaced, leave out --no-recreate`;
-  if (added.length === 0) return `${fact}; the deployment would change ${settings}; ${accept}`;
+  if (added.length === 0) return `${fact}; ${change}; ${accept}`;
   const services = `${added.length === 1 ? "service" : "services"} ${shortList(added)}`;
-  return `${fact}; the deployment adds ${services}, which also changes ${settings}; ${accept}; to deploy only ${services}, run "tsctl up --no-deps ${added.join(" ")}"`;
+  const payloads = shortList(fields.map((field) => field.replace(PAYLOAD_FIELD, '$1 "$2"')));
+  const cause = fields.every((field) => PAYLOAD_FIELD.test(field))
+    ? `${name} uses ${payloads}, whose content has changed; the deployment of the new ${services} would give ${name} the new content too`
+    : change;
+  return `${fact}; ${cause}; ${accept}; to deploy only ${services}, run "tsctl up --no-deps ${added.join(" ")}"`;
 }
 
 /** Refuses the flags that contradict --no-recreate or --scale. @throws UsageError */

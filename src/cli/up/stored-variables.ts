@@ -166,8 +166,8 @@ function refuseWithheld(project: ComposeProject, withheld: readonly string[]): v
   throw new DetailedError(
     `nothing was changed: your client certificate cannot read the ${names.length === 1 ? "variable" : "variables"} ${shortList(names)}, which the cluster stores`,
     [
-      'A limited certificate can read only the variables that "image:" or "build:" used in the last full deployment.',
-      `Run "tsctl up" once as a client with full access, or set ${shortList(names)} in your shell.`,
+      `Your certificate can read ${shortList(names)} only after someone with full access has deployed these files with "tsctl up".`,
+      `Until then, set ${shortList(names)} in your shell.`,
     ],
   );
 }

@@ -52,7 +52,7 @@ async function refusal(connection: Connection, volume: LocatedVolume, reason: st
   if (users.some((user) => !ended.includes(user)))
     return new CommandError(`remove ${name}: volume is in use - [${users.join(", ")}]`);
   return new CommandError(
-    `volume ${name} was not removed from node ${node}: ${reason}; ${directoryOf(name) ? "to make tswarm forget the volume anyway, which keeps its files" : `to delete the volume and its data from node ${node} anyway`}, add --force`,
+    `volume "${name}" was not removed from node ${node}, because ${reason}; ${directoryOf(name) ? "to make tswarm forget the volume anyway, which keeps its files" : `to delete the volume and its data from node ${node} anyway`}, add --force`,
   );
 }
 

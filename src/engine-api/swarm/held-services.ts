@@ -2,7 +2,7 @@
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { HeldService } from "../../api/generated/tswarm/v1/recovery.js";
 import { WhenHeld } from "../../api/generated/tswarm/v1/service_images.js";
-import { holdText } from "../../model/held-services.js";
+import { heldRemovalText, holdText } from "../../model/held-services.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import type { Connection } from "../../operations/connection.js";
 import type { ImageOptions } from "../../operations/image/service-writes.js";
@@ -44,7 +44,7 @@ export async function refuseStackRemoval(connection: Connection, call: ApiCall, 
   const stack = call.connection && listedStacks.get(call.connection);
   if (!stack || stack !== filters.labels()[STACK_LABEL]) return;
   const [held] = await heldServices(connection, (one) => one.stack === stack);
-  if (held) throw refusal(held, "nothing was removed");
+  if (held) throw new ApiError(400, heldRemovalText(held));
 }
 
 function refusal(held: HeldService, outcome: string): ApiError {

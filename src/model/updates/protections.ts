@@ -37,8 +37,14 @@ export interface Loss {
   readonly effect?: string;
   /** What that opens. An automatic rollback pauses instead; without it, the rollback goes on and says so. */
   readonly opens?: string;
-  /** The Compose key that gives the protection, and the writers that leave it out although the file has it. */
-  readonly ignored?: { readonly key: (typeof KEYS)[number]; readonly by: readonly Writer[] };
+  readonly ignored?: {
+    /** The Compose key that gives the protection. */
+    readonly key: (typeof KEYS)[number];
+    /** The writers that leave the key out although the file has it. */
+    readonly by: readonly Writer[];
+    /** What the service would do without the key, beginning with a verb. */
+    readonly would: string;
+  };
 }
 
 /** @param networkOf without it, the isolation that networks give is not compared */
@@ -67,7 +73,8 @@ export function unmeantLoss(losses: readonly Loss[], after: ServiceSpec, writer:
   const keys = [...new Set(unmeant.map(({ ignored }) => ignored!.key))];
   const key = keys.join(" and ");
   const client = writer === Writer.ENGINE_API ? "docker has ignored it" : "your tsctl is too old to apply it";
-  return `cannot apply a change that ${effectsText(unmeant)}; if your Compose file still sets ${key}, ${client}, so deploy with a tsctl of the cluster's version; if you removed ${key} on purpose, add ${MAY_DROP_LABEL}=${[...meant, ...keys]} to deploy.labels`;
+  const would = unmeant.map(({ ignored }) => ignored!.would).join(" and ");
+  return `the update was refused, because the service would ${would}; if you removed ${key} from your Compose file on purpose, add ${MAY_DROP_LABEL}=${[...meant, ...keys]} to deploy.labels; if the file still sets ${key}, ${client}, so deploy with a tsctl of the cluster's version`;
 }
 
 /** Returns why a change from Docker's API is refused: a file that lacks a list does not show that it was removed. */
@@ -104,11 +111,12 @@ function* ofNetworks(before: ServiceSpec, after: ServiceSpec, networkOf: Network
   const owner = ownerName(before.task);
   if (owner !== undefined && ownerName(after.task) === undefined) {
     // tsctl 0.3.0 ignores this mode, and its writes cannot be told from those of 0.4.0.
-    const ignored = { key: "network_mode", by: [Writer.ENGINE_API, Writer.UNNAMED] } as const;
+    const would = `no longer send its traffic through ${owner}`;
+    const ignored = { key: "network_mode", by: [Writer.ENGINE_API, Writer.UNNAMED], would } as const;
     const effect = `stops sending the service's traffic through ${owner} (network_mode in Compose)`;
     yield { what: `its confinement to the network of ${owner}`, effect, opens: "a network of its own", ignored };
   } else if (isAlone(had)) {
-    const ignored = { key: "network_mode", by: [Writer.ENGINE_API] } as const;
+    const ignored = { key: "network_mode", by: [Writer.ENGINE_API], would: "get network access" } as const;
     const effect = "gives network access to a service that had none (network_mode in Compose)";
     yield { what: "its isolation from all networks", effect, opens: "its networks", ignored };
   } else if (isInternal(had) && !isInternal(has)) {
@@ -121,7 +129,8 @@ function* ofContainer(before: ServiceSpec, after: ServiceSpec): Iterable<Loss> {
   // A new option is the likeliest cause of its update's failure, and admits no client, so it rolls back as in Docker.
   const kept = securityOptions(after);
   for (const what of securityOptions(before)) {
-    if (!kept.includes(what)) yield { what, ignored: { key: "security_opt", by: [Writer.ENGINE_API] } };
+    if (kept.includes(what)) continue;
+    yield { what, ignored: { key: "security_opt", by: [Writer.ENGINE_API], would: `lose ${what}` } };
   }
   const hasSocket = containerOf(after.task)?.mounts.some(isSocketMount);
   if (hasSocket && readsSocketOnly(before.task) && !readsSocketOnly(after.task)) {

@@ -97,7 +97,7 @@ async function leftBehind(
     const local = bindsOf(service).filter((bind) => found?.includes(bind) ?? true);
     if (local.length === 0) continue;
     lines.push(
-      `service ${serviceName(service)} ${found ? "keeps" : "may keep"} data in ${sourcesText(local)} on node ${name}, and that data does not move with the service; data in a bind mount stays on its node, so the service starts without that data on any other node; the service finds the data again if it returns to ${name}; once the service runs on ${name}, you can ${remedy(service.spec, local)}`,
+      `service ${serviceName(service)} ${found ? "keeps" : "may keep"} data in ${sourcesText(local)} on node ${name}, and that data does not move with the service; on its new node, the service starts without the data of that bind mount; if you need the data, copy it there yourself; or move the service back to ${name}, and then ${remedy(service.spec, local)}`,
     );
   }
   const more = lines.length - MAX_LINES;

@@ -92,7 +92,9 @@ export async function checkRollback(
   const stalling = warnings.filter(({ stalls }) => stalls.some((name) => replaced.includes(name)));
   const reasons = [...stalling.map(({ text }) => text), ...ofNodes];
   if (reasons.length === 0 || allowsPending) return [...warnings.map(({ text }) => text), ...ofNodes];
-  throw new Refusal(reasons, `to roll back anyway, use tsctl with ${PENDING_FLAG}`);
+  // The dashboard has no such option, and leaves it out.
+  const way = allowsPending === undefined ? "use tsctl with" : "add";
+  throw new Refusal(reasons, `to roll back anyway, ${way} ${PENDING_FLAG}`);
 }
 
 export async function budgetWarnings(connection: Connection, { steps }: RollbackPlan): Promise<readonly string[]> {

@@ -227,22 +227,23 @@ function findInPlace(
   return { inPlace: { nodeId: pinned || nodeId, source, isPinned }, isFile: state === "file" };
 }
 
-/** Completes a sentence about the data of a store with where it was, and says what can be done. */
+/** Says where the data of a store was, and what can be done. */
 function goneText({ name, inPlace, volume }: PathStore, facts: PathFacts): string {
+  const copy = `the cluster's copy of ${name}`;
   const anew = `add ${EMPTY_VOLUMES_FLAG} to start without that data`;
   const restore = `restore a backup with "tsctl backup restore ${volume}"`;
-  if (!inPlace) return `is missing, because no reachable node has volume ${volume}; ${restore}, or ${anew}`;
+  if (!inPlace) return `${copy} is missing, because no reachable node has volume ${volume}; ${restore}, or ${anew}`;
   const node = facts.nodeNames.get(nodeOfPlace(inPlace, facts.pins));
   const own = `add ${EMPTY_VOLUMES_FLAG} to use the files in this folder instead`;
   switch (facts.unused?.get(volume)) {
     case "missing":
-      return `was in ${inPlace.source}, which node ${node} no longer has; put the data back there, or ${own}`;
+      return `${copy} was in ${inPlace.source}, which node ${node} no longer has; put the data back there, or ${own}`;
     case "duplicated":
-      return `was in ${inPlace.source}, but this folder has its own copy; run "tsctl up" in the original folder, or give this project another name with --project-name, or ${own}`;
+      return `${copy} was in ${inPlace.source}, but this folder has its own copy; run "tsctl up" in the original folder, or give this project another name with --project-name, or ${own}`;
     case "unpinned":
-      return `was last in ${inPlace.source} on node ${node}, but is no longer pinned to that node; to use the data on node ${node} again, run "tsctl volume pin ${volume} --node ${node}"; otherwise ${anew}`;
+      return `the data of ${name} was last in ${inPlace.source} on node ${node}, but the project could now start on another node, without that data; to use the data on node ${node} again, run "tsctl volume pin ${volume} --node ${node}"; otherwise ${anew}`;
     default:
-      return `is lost, because it was in ${inPlace.source} on a node that was removed; if you have a backup, first restore it to your local ${name}; to accept the loss, add ${EMPTY_VOLUMES_FLAG}, which deploys your local ${name} and deletes nothing`;
+      return `${copy} is lost, because it was in ${inPlace.source} on a node that was removed; if you have a backup, restore it to your local ${name}; with or without a backup, then add ${EMPTY_VOLUMES_FLAG} to deploy whatever your local ${name} contains; that flag deletes nothing`;
   }
 }
 
@@ -256,7 +257,7 @@ function decide(
   const { checkout, uses } = project;
   if (!uses.some((use) => isWithin(use.path, path) || isBelow(path, use.path))) return store.decision;
   if (goneVolumes(project.facts).includes(volume)) {
-    issues.obstacles.push(`the cluster's copy of ${name} ${goneText(store, project.facts)}`);
+    issues.obstacles.push(goneText(store, project.facts));
     return store.decision;
   }
   const kind = checkout.entry(path)?.kind;

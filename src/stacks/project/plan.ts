@@ -261,7 +261,7 @@ function* pathObstacles(layout: FolderLayout, contents: ReadonlyMap<string, Path
     if ([...stores, ...readOnlyUses].some((one) => isWithin(one.path, path))) continue;
     const outer = storeAt(path, stores)?.name;
     const reason = outer
-      ? `the path is inside ${outer}; give that folder to the flag instead`
+      ? `this path is only a part of the mounted folder ${outer}, and cannot be chosen separately; give --${decision} the whole folder, ${outer}`
       : "no service mounts it writable";
     yield `--${decision} ${pathName(path, checkout)}: ${reason}`;
   }

@@ -104,7 +104,7 @@ test.serial("a deployment that has ended before its write leaves the hold to no 
 
 test.serial("the leader refuses old files, and tsctl what would end no hold", async (t) => {
   const { manager, tsctl, deploy, held } = await start(t);
-  const message = /older than the running version of service shop_web/;
+  const message = /would undo newer settings that service shop_web is running with/;
   const kept = HeldDeployment.fromPartial({ keptNames: ["shop_web"] });
   await t.throwsAsync(endHolds(manager, ["shop_web"], kept), { message });
   t.regex(await deploy({ ...OLD, deploy: { replicas: 2 } }, 1), message);

@@ -158,7 +158,7 @@ test("a service that is removed and created again is told only of a volume that 
   await world.remove("app");
   t.regex(
     await change(world, "app", { volumes: ["rows"] }),
-    /^an earlier \w+, which was removed, used volume data, but the new \w+ does not mount that volume; .* on node a$/,
+    /^this service does not mount volume data, which an earlier service of the same name used; .* on node a$/,
   );
   t.deepEqual(found(world, 365 * DAY_MS), ["data on a for app"]);
   await world.remove("app");

@@ -167,12 +167,15 @@ test("replicas from before the rule keep running, and keep their own copies thro
 test("a server on a remote volume is replaced while its node is down, and a warning says so", async (t) => {
   const world = await VolumeWorld.of(t);
   const warnings = async (draft: SpecDraft) => (await world.check(world.idOf("db"), specOf("db", draft))).join();
-  t.regex(await warnings({ volumes: [NFS] }), /^volume data is remote, .* tswarm.at-most-one=true to prevent/);
+  t.regex(
+    await warnings({ volumes: [NFS] }),
+    /^volume "data" is on remote storage, .* tswarm.at-most-one=true to prevent/,
+  );
   for (const draft of [LABELLED, { labels: EXEMPT }, { replicas: 2 }, { volumes: [{ ...NFS, readonly: true }] }]) {
     t.is(await warnings({ volumes: [{ ...NFS, target: "/files" }], ...draft }), "");
   }
   await world.deploy("db", ON_NFS);
-  t.regex(await warnings(ON_NFS), /is remote/);
+  t.regex(await warnings(ON_NFS), /is on remote storage/);
   await world.setNode(world.nodesOf("db")[0]!, "down");
   t.is(world.running("db").length, 2);
 });

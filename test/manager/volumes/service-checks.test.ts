@@ -114,7 +114,9 @@ const WARNINGS: readonly (readonly [string, Prepare, service: string, SpecDraft,
     (world) => world.remove("db").then(() => world.disks.get("a")!.clear()),
     "db",
     {},
-    [/^volume data was removed from node a; the service will start with a new, empty volume$/],
+    [
+      /^volume data was removed earlier, and no longer exists on node a; the service will start with a new, empty volume$/,
+    ],
   ],
   [
     "a new volume while a node is down",

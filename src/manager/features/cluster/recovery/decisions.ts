@@ -2,7 +2,7 @@
 import type { Service } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { HeldDeployment, HeldService } from "../../../../api/generated/tswarm/v1/recovery.js";
 import { WhenHeld } from "../../../../api/generated/tswarm/v1/service_images.js";
-import { oldFilesCause, outdatesState } from "../../../../model/held-services.js";
+import { OLD_FILES_ANYWAY, OLD_FILES_CAUSE, oldFilesText, outdatesState } from "../../../../model/held-services.js";
 import { tsctl } from "../../../../model/text/shell-quote.js";
 import { failedPrecondition, type StatusError } from "../../../../rpc/status-error.js";
 import type { StoreReader } from "../../../../store/tables.js";
@@ -38,9 +38,8 @@ export function refuseOldFiles(read: StoreReader, { keptNames, changesSecrets }:
 
 function oldFiles({ name }: HeldService): StatusError {
   return failedPrecondition(
-    `the files that you are deploying are older than the running version of service ${name}; ` +
-      `${oldFilesCause(name)}; deploy your newest files instead; ` +
-      `to return to the old settings anyway, run "${tsctl("recovery release", name)}"`,
+    `${oldFilesText([name])}; ${OLD_FILES_CAUSE}; deploy your newest Compose files instead; ` +
+      `${OLD_FILES_ANYWAY} "${tsctl("recovery release", name)}"`,
   );
 }
 

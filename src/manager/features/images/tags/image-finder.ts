@@ -1,4 +1,5 @@
 /** Asks nodes what a tag stands for. The manager has no engine, and only engines know their certificates, mirrors and proxies. */
+import { status } from "@grpc/grpc-js";
 import type { Node } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState } from "../../../../api/generated/docker/swarmkit/v1/types.js";
 import {
@@ -35,8 +36,8 @@ const MAX_NODES_ASKED = 3;
 /** A node that is up answers in milliseconds. */
 const LOCAL_TIMEOUT_MS = 4000;
 
-export function hasEngine({ description, status }: Node): boolean {
-  return status?.state !== NodeState.DOWN && description?.engine?.labels[ENGINE_LABEL] !== undefined;
+export function hasEngine(node: Node): boolean {
+  return node.status?.state !== NodeState.DOWN && node.description?.engine?.labels[ENGINE_LABEL] !== undefined;
 }
 
 export function looksImagesUp({ description }: Node): boolean {
@@ -130,7 +131,8 @@ export class ImageFinder {
       return isValid ? answer : failure(`node ${hostnameOf(node)} returned an invalid digest`);
     } catch (error) {
       if (!(error instanceof StatusError)) throw error;
-      return failure(error.message);
+      if (error.code !== status.UNIMPLEMENTED) return failure(error.message);
+      return failure(`the tswarmd on node ${hostnameOf(node)} cannot query registries, and may need an upgrade`);
     }
   }
 }

@@ -49,7 +49,7 @@ export function leftWarnings(change: SpecChange, read: StoreReader): readonly st
     return earlierVolumes(change, read).flatMap((name) => {
       const nodeIds = kept.has(name) ? [] : nodesWithFiles(name, survey, read);
       if (nodeIds.length === 0) return [];
-      return `an earlier ${serviceName(service)}, which was removed, used volume ${name}, but the new ${serviceName(service)} does not mount that volume; the data in that volume stays on ${nodesText(nodeIds, read)}`;
+      return `this service does not mount volume ${name}, which an earlier service of the same name used; the data in that volume stays on ${nodesText(nodeIds, read)}`;
     });
   }
   return [

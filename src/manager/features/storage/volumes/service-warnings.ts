@@ -170,7 +170,7 @@ function dataWarning(volume: TriedVolume, service: Service, read: StoreReader): 
   if (pin.copies.length > 0) return undefined;
   const start = holder ? `the copy on node ${holder} is used` : "the service will start with a new, empty volume";
   if (before?.hasData && nodeId !== before.nodeId)
-    return `volume ${name} was removed from node ${before.nodeName}; ${start}`;
+    return `volume ${name} was removed earlier, and no longer exists on node ${before.nodeName}; ${start}`;
   const prunedOn = before?.nodeId || holder ? undefined : prunedFrom(read, name);
   if (prunedOn !== undefined) return `volume ${name} was deleted by a prune on node ${prunedOn}; ${start}`;
   // Docker's nodes have a warning of their own.

@@ -23,6 +23,7 @@ import { AT_MOST_ONE_LABEL } from "../../../../model/volumes/volume-use.js";
 import { containerOf } from "../../../../model/workload.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import { hostnameOf, nodeNameOf } from "../../../calls/names.js";
+import { recoveryOf } from "../../../recovery-holds.js";
 import { isWanted } from "../../../task-rules/task-life.js";
 import { TARGETS } from "../backups/records.js";
 import type { DataWriter } from "./one-off-writers.js";
@@ -205,9 +206,11 @@ export function doubtHold(pin: VolumePin | undefined, read: StoreReader): Hold |
 }
 
 function recoveryHold({ name, nodeName, recoveryDoubt }: VolumePin, read: StoreReader): Hold {
+  const awaited = recoveryOf(read)?.awaitedNodeIds ?? [];
+  const node = awaited.length === 1 ? `node ${nodeNameOf(read, awaited[0]!)}` : "another node";
   const text = recoveryDoubt?.nodeId
     ? `has a newer copy on node ${nodeNameOf(read, recoveryDoubt.nodeId)} than on ${nodeName}; for details, run "tsctl why"`
-    : 'may have a newer copy on a node that has not reported since the cluster was recovered; for details, run "tsctl why"';
+    : `waits for ${node}, which may have a newer copy of the data; the cluster was recovered, and has not heard from that node since; for details, run "tsctl why"`;
   return { kind: "volume", volume: name, text };
 }
 

@@ -27,7 +27,7 @@ export function writerWarnings(service: Service, stored: Service | undefined, re
     stored && surplus === surplusWarning(stored) ? undefined : surplus,
     ...remotes.map(
       (name) =>
-        `volume ${name} is remote, so two tasks may write to it at once; ` +
+        `volume "${name}" is on remote storage, so two tasks may write to it at once; ` +
         "a task on a disconnected node keeps running while its replacement starts; " +
         `set the label ${AT_MOST_ONE_LABEL}=true to prevent this, or to false to accept the risk`,
     ),
