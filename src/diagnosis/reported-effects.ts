@@ -1,6 +1,6 @@
 /** Joins a fault that a node has reported and the failing tasks that it causes into one problem. It is pure. */
 import { distinctSubjects, type Problem } from "./problem.js";
-import { withEffects } from "./wording.js";
+import { MAX_EFFECTS, withEffects } from "./wording.js";
 
 /** @param others among them, the problems of tasks that fail are those with a `taskId` @returns the reported problems, and the rest of the others */
 export function foldEffects(reported: readonly Problem[], others: readonly Problem[]): readonly Problem[] {
@@ -17,12 +17,15 @@ export function foldEffects(reported: readonly Problem[], others: readonly Probl
 function withFailingTasks({ explains: _, ...problem }: Problem, effects: readonly Problem[]): Problem {
   if (effects.length === 0) return problem;
   const isOwn = ({ subject }: Problem) => subject.id === problem.subject.id;
-  // Without these words, the failure would read like a second cause.
-  const link = problem.kind === "missed-name" ? "as a likely result, " : "";
-  const textOf = (one: Problem) => (isOwn(one) ? link + one.cause : `service ${one.subject.name}: ${one.cause}`);
+  // After a missed name, the service's own failure would read like a second cause, so the failure comes first.
+  const first = problem.kind === "missed-name" ? effects.find(isOwn) : undefined;
+  const cause = first ? `${first.cause}; the likely reason is that ${problem.cause}` : problem.cause;
+  const textOf = (one: Problem) => (isOwn(one) ? one.cause : `service ${one.subject.name}: ${one.cause}`);
+  const rest = effects.filter((one) => one !== first).slice(0, MAX_EFFECTS);
   const others = effects.flatMap((one) => (isOwn(one) ? [] : one.subject));
   return {
     ...withEffects(problem, effects, textOf),
+    cause: [cause, ...rest.map(textOf)].join("; "),
     affected: distinctSubjects([...(problem.affected ?? []), ...others]),
     summary: effects.find(isOwn)?.summary ?? problem.summary,
     output: effects.length === 1 ? effects[0]!.output : undefined,

@@ -90,7 +90,7 @@ const NO_BACKUP: Readonly<Record<string, readonly [BackupRun | Refusal, RegExp]>
   "is cancelled": [run(Phase.FAILED, { isCanceled: true }), /^tsctl: the backup of volume data was cancelled\n$/],
   "is forgotten": [
     new Refusal(Code.NOT_FOUND, "no such run"),
-    /^tsctl: the result is unknown, .*"no such run"\); the last report before that was that the backup /,
+    /^tsctl: cannot tell whether the operation has finished, .*"no such run"; the last known state: the backup /,
   ],
 };
 
@@ -200,7 +200,7 @@ test("bad input is refused by name, and an older leader is explained", async (t)
   const refusals: Readonly<Record<string, RegExp>> = {
     "backup-target create s3 --password-secret key": /^2 --repository is required/,
     "backup-target create s3 --repository /mnt": /^2 --password-secret is required/,
-    "backup-target update s3 --file-secret ca": /^2 --file-secret: "ca" is not PURPOSE=SECRET/,
+    "backup-target update s3 --file-secret ca": /^2 --file-secret: "ca" does not have the form PURPOSE=SECRET/,
     "backup-target update s3 -o a=1 -o a=2": /^2 --option: a is specified twice/,
     backup: /^2 specify what to back up/,
     "backup --target s3 file": /^2 FILE cannot be combined with --target/,

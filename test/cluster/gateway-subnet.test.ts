@@ -156,7 +156,7 @@ async function change(t: ExecutionContext, cluster: Cluster): Promise<void> {
   const connect = `require("net").connect({ port: 80, host: "${address}", localAddress: "${FAR}" }).on("error", () => {})`;
   const client = cluster.spawn("client", [process.execPath, "-e", `setInterval(() => ${connect}.write("."), 500)`]);
   await cluster.until("the client is named", () =>
-    cluster.outcome(["net", "gateway"]).stderr.includes(`the address ${FAR} of a client`),
+    cluster.outcome(["net", "gateway"]).stderr.includes(`client ${FAR} cannot get replies`),
   );
   // The bridge keeps its address, with another prefix length.
   await works(gateway(cluster, "host1", "172.18.0.0/29"));

@@ -35,6 +35,9 @@ test("a removed ingress network leaves nothing on the nodes, even on one whose d
     cluster.control(["network", "create", "--opt", `${VNI_OPTION}=${ingress.driverState.options[VNI_OPTION]}`, "shop"]);
     cluster.control(["network", "create", "--ingress", "ingress"]);
     await new Rotation(cluster).until(HOSTS, HOSTS);
-    t.notRegex(cluster.logs(), /data plane[,:]|restored network settings/);
+    t.notRegex(
+      cluster.logs(),
+      /data plane:|network setup on this node failed|this node ignores an address|restored network settings/,
+    );
   });
 });

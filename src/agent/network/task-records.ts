@@ -5,6 +5,7 @@ import type { EndpointDirectory } from "../cluster-view.js";
 import { TaskError } from "../runtime/contract.js";
 import type { DataPlaneClient } from "./data-plane/data-plane-client.js";
 import type { DataPlaneChange, DataPlaneProblem } from "./data-plane/data-plane-protocol.js";
+import { problemLine } from "./data-plane/problem-line.js";
 import { JoinedNetworks } from "./joined-networks.js";
 import type { LocalTask } from "./local-task.js";
 import { NetworkCheckpoint } from "./network-checkpoint.js";
@@ -136,7 +137,9 @@ export class TaskRecords {
   }
 
   report(problems: readonly DataPlaneProblem[]): void {
-    for (const { place, text } of problems) this.#options.log(`data plane, ${place}: ${text}`, "warning");
+    for (const problem of problems) {
+      this.#options.log(problemLine(problem, this.stored.get(problem.place)?.task.name), "warning");
+    }
   }
 
   get #local(): LocalNetworkState {

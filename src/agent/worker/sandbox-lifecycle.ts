@@ -217,7 +217,10 @@ export class SandboxLifecycle {
     try {
       await this.#network.drain(task, { isBrief, signal: this.#detached.signal });
     } catch (error) {
-      this.#deps.log(`${this.#label}: failed to drain before stopping: ${(error as Error).message}`, "warning");
+      this.#deps.log(
+        `task ${this.#label} stops without waiting for its open connections to close (${(error as Error).message}); its clients may have to reconnect`,
+        "warning",
+      );
     }
   }
 

@@ -59,6 +59,8 @@ async function putTarget(invocation: Invocation, target: BackupTarget, isUpdate:
   printChanged(invocation, [{ id: target.name, name: target.name }], "name");
 }
 
+const FILE_SECRET_FORM = `PURPOSE=SECRET, such as ca-cert=my-secret; PURPOSE is what restic uses the secret for, and is one of ${Object.keys(FILE_PURPOSES).join(", ")}`;
+
 /** Reads all flags before anything is sent. @throws UsageError */
 function readChange(flags: FlagReader): (target: BackupTarget) => BackupTarget {
   const text = (flag: string) => flags.value(flag, (value) => value);
@@ -66,7 +68,7 @@ function readChange(flags: FlagReader): (target: BackupTarget) => BackupTarget {
   const isReadOnly = flags.switched("--read-only");
   const takesOver = flags.isSet("--take-over") || undefined;
   if (isReadOnly && takesOver) throw new UsageError("--read-only cannot be combined with --take-over");
-  const changeFiles = readMapChange(flags, "--file-secret", "PURPOSE=SECRET");
+  const changeFiles = readMapChange(flags, "--file-secret", FILE_SECRET_FORM);
   const changeOptions = readMapChange(flags, "--option", "KEY=VALUE");
   return (target) => ({
     name: target.name,
@@ -90,7 +92,7 @@ function readMapChange(flags: FlagReader, flag: string, form: string): (stored: 
   const added = new Map<string, string>();
   for (const text of flags.texts(flag)) {
     const [key, value] = splitPair(text);
-    if (key === "" || !value) throw new UsageError(`${flag}: "${text}" is not ${form}`);
+    if (key === "" || !value) throw new UsageError(`${flag}: "${text}" does not have the form ${form}`);
     if (added.has(key)) throw new UsageError(`${flag}: ${key} is specified twice`);
     added.set(key, value);
   }

@@ -37,7 +37,7 @@ export function withRemoteAdvice(
   if (context === undefined) return error;
   return new DetailedError(
     error.message,
-    [`No manager has answered at the addresses saved in the context ${context}. Check that the managers are running.`],
+    [`tsctl takes the managers' addresses from the context "${context}". Check that the managers are running.`],
     [["If the managers have moved", `tsctl context update ${context} -s HOST:PORT`]],
   );
 }

@@ -38,7 +38,7 @@ export async function followOperation<Result>(
     if (interrupt.signal.aborted) throw new CommandError(`stopped waiting: ${outcome()}`, ExitCode.interrupted);
     if (error instanceof RpcError && error.code === Status.NOT_FOUND) {
       throw new CommandError(
-        `the result is unknown, because tsctl lost track of the operation (the manager answered "${error.message}"); the last report before that was that ${outcome()}`,
+        `cannot tell whether the operation has finished, because the manager now answers "${error.message}"; the last known state: ${outcome()}`,
       );
     }
     throw error instanceof ClientError ? new CommandError(`${error.message}; ${outcome()}`) : error;

@@ -37,6 +37,19 @@ const CONNECT_FAILURES: Readonly<Record<string, string>> = {
   EHOSTUNREACH: "no route to the host",
 };
 
+/** OpenSSL's codes for a certificate that none of the given roots has signed. */
+const FOREIGN_CERTIFICATE = [
+  "SELF_SIGNED_CERT_IN_CHAIN",
+  "DEPTH_ZERO_SELF_SIGNED_CERT",
+  "UNABLE_TO_VERIFY_LEAF_SIGNATURE",
+];
+
+function tlsFailure(code: string, message: string): string {
+  return FOREIGN_CERTIFICATE.includes(code)
+    ? "the server there is not accepted as a manager, because its certificate is not from this cluster's CA"
+    : message;
+}
+
 /** The credentials for a connection. Without roots any certificate is accepted: then the permissions of the socket protect it. */
 export interface TlsSettings {
   /** The root certificates that the server's certificate is verified with, as PEM. */
@@ -201,7 +214,7 @@ export class Channel {
       connect: (one, ms) =>
         openSession(writeBehind(createConnection({ host: one.host, port: one.port })), this.tls, ms).catch(
           ({ code, message, stage }: ConnectError) =>
-            `${formatSocketAddress(one)}: ${stage === "tls" ? message : (CONNECT_FAILURES[code] ?? code)}`,
+            `${formatSocketAddress(one)}: ${stage === "tls" ? tlsFailure(code, message) : (CONNECT_FAILURES[code] ?? code)}`,
         ),
       problemOf,
       onSkip: this.ssh.onSkip,

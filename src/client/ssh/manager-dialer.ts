@@ -157,7 +157,7 @@ function whyNoManager(host: SshSocket, printed: string): string {
   if (!["", "ENOENT", "ECONNREFUSED", "ECONNRESET", "EPIPE"].includes(printed)) {
     const words = [...getSystemErrorMap().values()].find(([code]) => code === printed)?.[1] ?? printed;
     const cause = printed === "ENOTDIR" ? "a part of the path is not a directory" : words;
-    return `cannot open the manager's socket ${host.path ?? DEFAULT_CONTROL_SOCKET} on that host (${cause}); check the path of the socket`;
+    return `cannot open the manager's socket ${host.path ?? DEFAULT_CONTROL_SOCKET} on host ${host.host} (${cause}); check the path of the socket`;
   }
   return `no manager runs on ${host.host}; to see why, log in to ${host.host} and run "tsctl info"`;
 }

@@ -51,7 +51,7 @@ export function ingressProblems(
       ? {
           cause: constraints
             ? readable(snapshot, `no node satisfies the proxy's placement constraints: ${constraints}`)
-            : "no node is available for the HTTPS proxy",
+            : "the HTTPS proxy starts on a node only after that node has connected to a manager, and no node has connected yet",
           command: tsctl("node ls"),
         }
       : {

@@ -13,6 +13,9 @@ export function noLeaderText(
   if (refusal) return `${LOST_QUORUM_TEXT} The other managers reject this one: ${refusal}`;
   const voters = status?.members.filter(({ isVoter }) => isVoter) ?? [];
   const lost = voters.filter(({ isSelf, isReachable }) => !isSelf && !isReachable);
+  if (voters.length === 1 && lost.length === 0) {
+    return `${LOST_QUORUM_TEXT} Running tasks and networks keep working, but nothing can be changed until the cluster's only manager is ready; if that takes long, read the log of tswarmd on that manager.`;
+  }
   const quorum = Math.floor(voters.length / 2) + 1;
   const back = voters.length > 0 ? `${quorum} of ${voters.length} managers are` : "enough managers are";
   const clauses = ["Running tasks and networks keep working", `nothing can be changed until ${back} online`];

@@ -89,10 +89,11 @@ export function describeGatewayClashes(status: {
   readonly clashes: readonly string[];
 }): string {
   // The clashes are part of released JSON, so a client is explained only here.
-  const clashes = status.clashes.map((text) =>
-    text.replace(/^the client (\S+)$/, "the address $1 of a client that is trying to connect to this host"),
-  );
-  return `the gateway bridge tswarm0 uses the subnet ${status.subnet}, which conflicts with ${clashes.join(", ")}, so packets sent there are lost`;
+  const clients = status.clashes.filter((text) => /^the client \S+$/.test(text));
+  const others = status.clashes.filter((text) => !clients.includes(text));
+  const ofOthers = `the gateway bridge tswarm0 uses the subnet ${status.subnet}, which conflicts with ${others.join(", ")}, so packets to those addresses are lost`;
+  const ofClients = `${clients.join(" and ")} cannot get replies from this host, because the subnet ${status.subnet} of the gateway bridge tswarm0 includes ${clients.length === 1 ? "the client's address" : "their addresses"}`;
+  return [...(others.length > 0 ? [ofOthers] : []), ...(clients.length > 0 ? [ofClients] : [])].join("; ");
 }
 
 /** @returns undefined when no candidate is free */

@@ -71,7 +71,7 @@ export function newWildcardWarning(before: ServiceSpec | undefined, after: Servi
   });
   return (
     wildcard &&
-    `open connections to hosts under ${wildcard.name} will be cut once, because that wildcard is new in label ${ALLOW_TO_LABEL}; tswarm learns the addresses of a wildcard only from a task's DNS lookups, so each host is blocked until the task looks it up again; to avoid this when you add a wildcard, also list the full name of each host in the label`
+    `open connections to hosts under ${wildcard.name} will drop when this change applies; a task can connect again after its next DNS lookup of the host; to avoid this when you add a wildcard, also list each host by its full name in ${ALLOW_TO_LABEL}`
   );
 }
 

@@ -388,7 +388,12 @@ export class RaftNode<Local> implements Raft<Local> {
         // The next leader commits the pending proposals shortly.
         await this.whenApplied(this.#core.lastIndex, this.#settings.electionTicks * this.#ticker.tickMs);
       } catch (error) {
-        this.#options.log(`raft: stopping without transferring leadership: ${(error as Error).message}`, "warning");
+        // Nobody tries again here.
+        const cause = (error as Error).message.replace(/: try again$/, "");
+        this.#options.log(
+          `raft: this manager stops without a completed handover to a new leader (${cause}); the other managers elect a leader by themselves, if they are a majority`,
+          "warning",
+        );
       }
     }
     await this.#lifecycle.stop();

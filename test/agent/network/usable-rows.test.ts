@@ -90,7 +90,7 @@ for (const [fields, reason] of UNUSABLE) {
     t.deepEqual(usableRows({ endpoints, services: [] }, CONTEXT), {
       endpoints: [],
       services: [],
-      ignored: [`"web.1.x" on Docker's node "node-b": ${reason}`],
+      ignored: [`an address of task "web.1.x" on Docker's node "node-b", because ${reason}`],
     });
   });
 }

@@ -50,7 +50,7 @@ test("a second drain waits until the first node's member is back, and why says s
     findProblems(snapshot, world.clock.now()).find(({ key }) => key.includes("/budget/")),
     {
       summary: `db.2 still runs on the drained node ${second.nodeId}, so do not shut that node down`,
-      cause: `the drain waits, so that enough members (the tasks of db) stay available; db.1 has left ${first.nodeId}, which is drained, ${ONLY_ONE}; the label tswarm.max-unavailable sets that limit; the drain continues by itself when enough members are running and healthy`,
+      cause: `the drain waits, because db.1 has left ${first.nodeId}, which is drained; the label tswarm.max-unavailable allows only 1 task of db to be down at a time; the drain continues by itself when enough tasks are running and healthy`,
     },
   );
   await world.setNode(first.nodeId, "up");

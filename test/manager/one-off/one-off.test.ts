@@ -111,7 +111,7 @@ test("run says in one line why there can be no task, and leaves none", async (t)
   t.like(withOneLine(await run("far -- true")), {
     status: 1,
     stderr:
-      'tsctl: cannot run a task of far: node host1 runs Docker or an older tswarm without one-off tasks; to learn how to upgrade, run "tsctl upgrade --help"\n',
+      'tsctl: cannot run a task of far: node host1 does not support one-off tasks, because it is a Docker Swarm node or has an older tswarm; to learn how to upgrade, run "tsctl upgrade --help"\n',
   });
 });
 

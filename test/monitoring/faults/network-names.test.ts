@@ -80,7 +80,7 @@ const FAULTS: readonly Fault[] = [
       create(cluster, "web --network front", needs("db"));
     },
     problem:
-      /^service web: .* cannot resolve the name db, because service postgres is called db on network back, .*status 2/,
+      /^service web: .*status 2.* cannot resolve the name db, because service postgres is called db on network back, /,
     command: /^tsctl service update --network-add back web$/,
     helps: resolvesAfter,
   },

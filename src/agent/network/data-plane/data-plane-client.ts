@@ -194,7 +194,7 @@ export class DataPlaneClient {
 
   /** Ends the Worker; the kernel state stays as it is. */
   async stop(): Promise<void> {
-    this.#closed ??= new Error("the data plane was stopped");
+    this.#closed ??= new Error("tswarmd is shutting down its networking");
     // What the thread keeps open would stay open if it were terminated.
     this.#worker.postMessage({ kind: "stop" } satisfies ToDataPlane);
     const timer = setTimeout(() => void this.#worker.terminate(), STOP_TIMEOUT_MS);

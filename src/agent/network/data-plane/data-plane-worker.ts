@@ -31,6 +31,7 @@ import type {
 } from "./data-plane-protocol.js";
 import { ownPorts, watchForwarding } from "./forwarding-watch.js";
 import { observeInSlices } from "./observation-loop.js";
+import { problemLine } from "./problem-line.js";
 import { watchReloads } from "./reload-watch.js";
 import { Repairs } from "./repairs.js";
 import { runResyncs, slices } from "./resync-loop.js";
@@ -99,7 +100,9 @@ function start(): void {
   const shortestCheckMs = Math.min(ENCRYPTION_CHECK_MS, options.lookIntervalMs);
 
   const report = (problems: readonly DataPlaneProblem[]) => {
-    for (const { place, text } of problems) post({ kind: "log", line: `data plane, ${place}: ${text}` });
+    for (const problem of problems) {
+      post({ kind: "log", line: problemLine(problem, plane.wanted.tasks.get(problem.place)?.name) });
+    }
   };
 
   const announceKey = () => {
@@ -112,7 +115,7 @@ function start(): void {
   const reportUnused = () => {
     const lines = [
       ...missingAlgorithms(plane.wanted.rows.services.values(), kernel.facts).map(({ text }) => text),
-      ...plane.ignoredRows.map((text) => `data plane: ignoring a row of ${text}`),
+      ...plane.ignoredRows.map((text) => `${text}; if connections on that network keep failing, run "tsctl net check"`),
     ];
     for (const line of lines) if (!missingLines.has(line)) post({ kind: "log", line });
     missingLines = new Set(lines);

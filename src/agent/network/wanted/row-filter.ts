@@ -60,7 +60,7 @@ export class RowFilter {
       for (const row of ofServices.removed) removedServices.push(row);
       const lines = usable.ignored
         .slice(0, MAX_IGNORED)
-        .map((line) => `network ${network?.name ?? networkId}, ${line}`);
+        .map((line) => `on network "${network?.name ?? networkId}", this node ignores ${line}`);
       if (lines.length > 0) this.#ignored.set(networkId, lines);
       else this.#ignored.delete(networkId);
     }

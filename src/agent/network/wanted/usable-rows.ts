@@ -151,7 +151,8 @@ class Choice {
   }
 
   #accepts(holder: Endpoint | string, problem: string | undefined): boolean {
-    if (problem !== undefined) this.ignored.push(`${nameOf(holder)}: ${problem}`);
+    const what = typeof holder === "string" ? "an address or port" : "an address";
+    if (problem !== undefined) this.ignored.push(`${what} of ${nameOf(holder)}, because ${problem}`);
     return problem === undefined;
   }
 }
@@ -159,7 +160,7 @@ class Choice {
 function nameOf(holder: Endpoint | string): string {
   if (typeof holder === "string") return holder;
   const { taskName, id, nodeId, isDocker } = holder;
-  return `${quoted(taskName || id)} on ${isDocker ? "Docker's " : ""}node ${quoted(nodeId)}`;
+  return `task ${quoted(taskName || id)}${isDocker ? ` on Docker's node ${quoted(nodeId)}` : ""}`;
 }
 
 /** Keeps text that another node has chosen short, and on one line. */

@@ -210,7 +210,7 @@ export class WantedState {
       if (bySandbox.has(id) || !hasExternalAccess(this.tasks.get(id)!, this.networks)) continue;
       refused.set(
         id,
-        `the gateway subnet ${subnet} is full; to choose a larger subnet, on the node run "tsctl net gateway SUBNET"`,
+        `the node's gateway subnet ${subnet} is full; to choose a larger subnet, log in to the node and run "tsctl net gateway SUBNET"`,
       );
     }
     return [...refused].map(([taskId, text]) => ({ taskId, text, before: changed.get(taskId) }));

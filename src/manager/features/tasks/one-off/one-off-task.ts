@@ -131,8 +131,11 @@ function oneOffRuntime(service: Service, mounts: readonly Mount[], skipsEntrypoi
 function checkNodes(read: StoreReader, nodeId: string): void {
   const nodes = read.all("node").filter(({ id }) => nodeId === "" || id === nodeId);
   if (nodes.some(({ description }) => hasPlugin(ONE_OFFS, description))) return;
-  const who = nodes.length === 1 ? `node ${hostnameOf(nodes[0])} runs` : "all nodes run";
+  const refusal =
+    nodes.length === 1
+      ? `node ${hostnameOf(nodes[0])} does not support one-off tasks, because it`
+      : "no node supports one-off tasks, because each node";
   throw failedPrecondition(
-    `${who} Docker or an older tswarm without one-off tasks; to learn how to upgrade, run "tsctl upgrade --help"`,
+    `${refusal} is a Docker Swarm node or has an older tswarm; to learn how to upgrade, run "tsctl upgrade --help"`,
   );
 }
