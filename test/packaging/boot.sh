@@ -24,6 +24,9 @@ ln -s /proc/self/fd dev/fd
 mount --bind "$shared" bed
 mount --bind "$root/disk" run/disk
 mount --bind "$root/upper" written
+# Tests empty /usr/local/bin, where Node may be.
+touch run/node
+mount --bind "$node" run/node
 # It may be a mount of its own, which the layer does not show.
 mkdir -p "./$project"
 mount --bind "$project" "./$project"
@@ -34,7 +37,10 @@ if [ ! -e etc/systemd/system/bed.target ]; then
   rm -f var/lib/man-db/auto-update
   mkdir etc/systemd/system
   # This machine may have an older Node there.
-  [ "$node" = /usr/bin/node ] || ln -sf "$node" usr/bin/node
+  if [ "$node" != /usr/bin/node ]; then
+    ln -sf /run/node usr/bin/node
+    [ ! -e "${node%/*}/npm" ] || ln -sf "$(realpath "${node%/*}/npm")" usr/bin/npm
+  fi
   cat >etc/systemd/system/bed.target <<'UNIT'
 [Unit]
 Wants=systemd-journald.service systemd-journald.socket systemd-tmpfiles-setup.service

@@ -158,8 +158,7 @@ async function serveSsh(t: ExecutionContext, { address, bed }: SshHost): Promise
 async function prepareHost(t: ExecutionContext, host: SshHost, options: SshHostsOptions) {
   const { name, bed } = host;
   await bed.run(
-    `getent passwd sshd || useradd --system sshd; usermod --password '*' root
-    rm -f /usr/bin/node /usr/local/bin/node ~root/.bashrc`,
+    "getent passwd sshd || useradd --system sshd; usermod --password '*' root; rm -f /usr/bin/node ~root/.bashrc",
   );
   if (options.plain) await bed.run("dpkg --remove --no-triggers docker.io haproxy restic rsync");
   if (options.sudo) {
