@@ -4,6 +4,9 @@ import { ClientError } from "../operations/failure.js";
 /** The exit statuses of tsctl. */
 export const ExitCode = { success: 0, failure: 1, usage: 2, drift: 3, interrupted: 130, terminated: 143 } as const;
 
+/** The message of a command whose question was not answered with yes. */
+export const DECLINED = "you did not confirm, so nothing was changed";
+
 /** An expected error that ends the command, with a one-line message and an exit status. */
 export class CommandError extends ClientError {
   override readonly name: string = "CommandError";

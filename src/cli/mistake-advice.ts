@@ -108,7 +108,7 @@ function withUseAdvice(message: string): string {
   if (!kind) return message;
   const [service] = users.split(", ");
   const which = service === users ? service : "each service";
-  return `${message}; first take the ${kind} away from ${which}; for a service of a stack, do that in its Compose file; for another service, run "tsctl service update --${kind}-rm ${name} ${service}"`;
+  return `${message}; first take the ${kind} away from ${which}; if ${service} belongs to a stack, edit its Compose file and deploy again; if ${service} belongs to no stack, run "tsctl service update --${kind}-rm ${name} ${service}"`;
 }
 
 function specName({

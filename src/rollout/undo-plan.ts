@@ -168,7 +168,7 @@ function keptServices(
     if (guards.includes(name))
       return {
         names: [name],
-        reason: `a route of another service would lose its protection without the access rules of ${name}`,
+        reason: `a rollback would remove the new service ${name}, and its URLs would then go to another service that has weaker access rules`,
       };
     const isMigrating = sparedBy(failed)(view.services.get(id)?.tasks ?? []);
     return isMigrating ? { names: [name], reason: `the new service ${name} ${MAY_BE_MIGRATING}` } : [];

@@ -36,7 +36,7 @@ test("the warning's advice takes the data along, with a target and without one",
       'stack store starts with empty volumes; if you have renamed stack shop, deploy with the former names under "volumes:" in the file: "name: shop_data"',
     ]);
     await untilData("store", "store");
-    t.regex(deploy("store", { name: "shop_data" }, "deploy").join(), /^[^,]*store_data is no longer mounted[^,]*$/);
+    t.regex(deploy("store", { name: "shop_data" }, "deploy").join(), /^[^,]*unmounts volume store_data[^,]*$/);
     await untilData("store", "shop");
     tsctl("stack rm store");
     await until("the empty volume is removed", () => outcome("volume rm store_data").status === 0);

@@ -1,6 +1,12 @@
 /** Tests what a failed deployment says of the release that its services are at. */
 import test from "ava";
-import { runningLines } from "../../src/cli/stack/failure/report.js";
+import {
+  Deployment,
+  DeploymentFailure,
+  Deployment_State as State,
+} from "../../src/api/generated/tswarm/v1/deployments.js";
+import { ListReleasesResponse, Release_State as ReleaseState } from "../../src/api/generated/tswarm/v1/releases.js";
+import { failureError, runningLines } from "../../src/cli/stack/failure/report.js";
 
 test("only the service that has failed is not said to run its release", (t) => {
   const entries = ["shop_db", "shop_web"].map((service) => ({ service, numbers: [1], isDown: false }));
@@ -11,8 +17,101 @@ test("only the service that has failed is not said to run its release", (t) => {
   t.deepEqual(runningLines(entries, { release: 1, service: "" }), ["All services run the new release 1."]);
   t.deepEqual(runningLines(entries, { release: 1, service: "", changed: ["shop_db"] }), [
     "The service shop_db runs the new release 1.",
-    "The service shop_web is unchanged in release 1.",
+    "The service shop_web runs the same version as before release 1.",
   ]);
   for (const failed of [{ release: 2, service: "shop_web" }, undefined])
     t.deepEqual(runningLines(entries, failed), ["All services run release 1."]);
 });
+
+interface Case {
+  readonly deployment: Parameters<typeof Deployment.fromPartial>[0];
+  /** The releases that each service runs. Of the stack's releases, only the first has succeeded. */
+  readonly running: Readonly<Record<string, readonly number[]>>;
+  readonly rolledBack?: readonly string[];
+  readonly lines: readonly string[];
+}
+
+const change = (action: string, name: string) => ({ kind: "service", action, name });
+const CAUSE = "service shop_web failed to start";
+const FAILURE = DeploymentFailure.fromPartial({ service: "shop_web", message: CAUSE });
+
+const CASES: Readonly<Record<string, Case>> = {
+  "a service that stores the failed release is named": {
+    deployment: { release: 2, changes: [change("updated", "shop_web")] },
+    running: { shop_db: [1], shop_web: [1] },
+    lines: [
+      "The running tasks are still those of release 1.",
+      "The service shop_web already has the new settings, so a task that restarts will run the failed release 2.",
+    ],
+  },
+  "a service that has rolled back by itself is not said to store the failed release": {
+    deployment: { release: 2, changes: [change("updated", "shop_web")] },
+    running: { shop_db: [1], shop_web: [1] },
+    rolledBack: ["shop_web"],
+    lines: ["All services run release 1."],
+  },
+  "running releases that the way back passes over are said to have failed": {
+    deployment: { release: 4, changes: [change("updated", "shop_web")] },
+    running: { shop_db: [3], shop_web: [2] },
+    lines: [
+      "The service shop_web runs release 2.",
+      "The service shop_db runs release 3.",
+      "The earlier releases 2 and 3 did not succeed either.",
+    ],
+  },
+  "a failed rollback by hand begins with what it has changed": {
+    deployment: { release: 3, restores: 1, changes: [change("updated", "shop_web")] },
+    running: { shop_db: [2], shop_web: [3] },
+    lines: [
+      "The service shop_web was updated, and now runs release 1.",
+      "The service shop_db was not changed, and still runs release 2.",
+    ],
+  },
+  "the user learns what a rollback by hand does to a service that was kept": {
+    deployment: {
+      release: 2,
+      state: State.ROLLED_BACK,
+      changes: [change("updated", "shop_web"), change("created", "shop_admin")],
+      kept: { names: ["shop_admin"] },
+    },
+    running: { shop_admin: [2], shop_web: [1] },
+    lines: [
+      "The service shop_web runs release 1.",
+      "The service shop_admin runs the new release 2.",
+      'If you accept this risk, use "tsctl stack rollback", which removes shop_admin.',
+    ],
+  },
+  "an automatic rollback that stops says what it has removed, and advises no repetition": {
+    deployment: {
+      release: 2,
+      changes: [change("created", "shop_web"), change("updated", "shop_db")],
+      undoChanges: [change("removed", "shop_web")],
+      undoFailure:
+        "the service shop_db was changed concurrently; repeat your command when no other deployment is running",
+    },
+    running: { shop_db: [2] },
+    lines: [
+      "The rollback stopped, because the service shop_db was changed concurrently.",
+      "All services run the new release 2.",
+      "The rollback has removed the new service shop_web.",
+    ],
+  },
+};
+
+for (const [title, { deployment, running, rolledBack = [], lines }] of Object.entries(CASES)) {
+  test(title, (t) => {
+    const { details } = failureError({
+      deployment: Deployment.fromPartial({ stack: "shop", state: State.FAILED, failure: FAILURE, ...deployment }),
+      cause: { failure: FAILURE, place: "", log: [] },
+      releases: ListReleasesResponse.fromPartial({
+        releases: [{ number: 1, state: ReleaseState.DEPLOYED, services: [{ name: "shop_web" }] }],
+        running: { entries: Object.entries(running).map(([service, numbers]) => ({ service, numbers: [...numbers] })) },
+      }),
+      hasTask: false,
+      expectsUndo: false,
+      rolledBack,
+      notes: [],
+    });
+    t.deepEqual(details, [`The ${CAUSE}.`, ...lines]);
+  });
+}

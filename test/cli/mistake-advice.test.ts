@@ -16,7 +16,8 @@ const NAMES: Readonly<Record<NamedKind, readonly string[]>> = {
 const PORT = "port '80' is already in use by service 'old' (abc)";
 const FREE =
   '; publish another port, or first free port 80: remove it from the Compose file of old, or with --publish-rm; to see the ports in use, run "tsctl service ls"';
-const DETACH = 'for a service of a stack, do that in its Compose file; for another service, run "tsctl service update';
+const DETACH =
+  'if api belongs to a stack, edit its Compose file and deploy again; if api belongs to no stack, run "tsctl service update';
 
 const ADVICE: Readonly<Record<string, string>> = {
   "no such service: shop_wbe": '; did you mean "shop_web"?',

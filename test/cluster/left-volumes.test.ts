@@ -51,9 +51,9 @@ test("files that are left behind are named, whatever the program", async (t) => 
       DOCKER_HOST: address,
     });
     t.notRegex(tsctl("service update app --mount-rm /srv"), /warning/);
-    t.regex(tsctl("service update app --mount-add source=other,target=/mnt"), /volume rows is no longer mounted/);
+    t.regex(tsctl("service update app --mount-add source=other,target=/mnt"), /this change unmounts volume rows/);
     t.deepEqual(left(), ["rows"]);
-    t.regex(await docker.warnings("service rollback --detach app"), /volume other is no longer mounted/);
+    t.regex(await docker.warnings("service rollback --detach app"), /this change unmounts volume other/);
     await cluster.until("the rollback has left the other volume", () => left().join() === "other");
     t.regex(tsctl("service rm app"), /^volume rows stays on node host\d with its files\n$/);
     t.deepEqual(left(), []);

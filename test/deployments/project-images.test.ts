@@ -66,7 +66,7 @@ test.serial("a login is sent only when the nodes need it, and the user agrees", 
     oneLine(await run("up", 1)),
     /^tsctl: nothing was changed: host1 cannot pull \S+ without a login; add --with-registry-auth/,
   );
-  t.regex(await run("up", 1, "n"), /Send your login for \S+ to the cluster\? \[y\/N\] tsctl: nothing was changed/);
+  t.regex(await run("up", 1, "n"), /Send your login for \S+ to the cluster\? \[y\/N\] tsctl: you did not confirm/);
   t.notRegex(cluster.control(["network", "ls"]) + cluster.control(["service", "ls"]), /login_/);
   t.is((await run("up", 0, "y")).match(/Send your login/g)?.length, 1);
   await user.expect("login_web", "v1");

@@ -176,7 +176,7 @@ test("unusable folders and files are reported", async (t) => {
 
 test("a manager without a cluster does not create one by itself", async (t) => {
   const dir = temporaryDirectory(t);
-  await oneLine(t, flags(dir), /^tswarm-manager: this manager has no certificate; start it with --bootstrap /m);
+  await oneLine(t, flags(dir), /^tswarm-manager: this manager has no certificate, .* add --bootstrap /m);
   const support = ["--support-socket", join(dir, "agent.sock")];
   await oneLine(
     t,

@@ -93,7 +93,7 @@ export class LogListener {
       const isUnimplemented = (failure as Partial<ServiceError>).code === status.UNIMPLEMENTED;
       attempt = clock.steady() - begunMs > STABLE_MS ? 0 : attempt + 1;
       if (attempt === WARN_AFTER_FAILURES) {
-        const effect = "this node cannot send the logs of its tasks to a manager";
+        const effect = `"tsctl service logs" cannot show the tasks of this node`;
         log(connectionLine(effect, failure.message, "tswarmd keeps trying"), "warning");
       }
       // After a move the next attempt follows at once; otherwise it waits for a random time.

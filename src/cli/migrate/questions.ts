@@ -2,7 +2,7 @@
 import { FatalError } from "../../migrate/fatal-error.js";
 import { ClientError } from "../../operations/failure.js";
 import { checkedUnlockKey } from "../cluster/unlock.js";
-import { CommandError, UsageError } from "../failure.js";
+import { CommandError, DECLINED, UsageError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Invocation } from "../invocation.js";
 import { checkedJoinToken, readJoinToken } from "../swarm/join-token-source.js";
@@ -16,7 +16,7 @@ export async function confirm({ flags, terminal }: Invocation): Promise<void> {
     );
   terminal.writeError("Go on? [y/N] ");
   const { value: answer } = await terminal.input.bytes()[Symbol.asyncIterator]().next();
-  if (!/^y(es)?$/i.test(String(answer).trim())) throw new CommandError("nothing was changed");
+  if (!/^y(es)?$/i.test(String(answer).trim())) throw new CommandError(DECLINED);
 }
 
 /** Reads the token of --token-file at once, so that a wrong file is reported before anything changes; without the flag it asks when the token is needed. */

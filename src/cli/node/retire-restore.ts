@@ -7,7 +7,7 @@ import { isDown } from "../../model/nodes/node-state.js";
 import { quote } from "../../model/text/shell-quote.js";
 import type { Connection } from "../../operations/connection.js";
 import { findNode, nodeName } from "../../operations/objects.js";
-import { CommandError, DetailedError, UsageError } from "../failure.js";
+import { CommandError, DECLINED, DetailedError, UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import type { Invocation } from "../invocation.js";
 import { printChanged } from "../render/list.js";
@@ -88,8 +88,7 @@ async function confirm(invocation: Invocation, name: string, plan: RecoveryPlan)
       if (await agrees(`${one.name} has no backup. If you accept its loss, ${lossText(one)}. Accept?`))
         accepted.push(one.name);
     }
-    if (!(await agrees(`Is ${name} off, and shall the plan be carried out?`)))
-      throw new CommandError("nothing was changed");
+    if (!(await agrees(`Is ${name} off, and shall the plan be carried out?`))) throw new CommandError(DECLINED);
     return accepted;
   } finally {
     await answers.close();

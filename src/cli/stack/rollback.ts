@@ -59,7 +59,8 @@ const rollBack: Action = async (invocation) => {
     await checkRollbackFeatures(connection, deployment);
     const hasChanges = changesServices(deployment);
     const warnings = await checkRollback(connection, plan, checks);
-    if (warnings.length > 0 && flags.isSet("--strict")) throw new Refusal(warnings, "--strict fails on warnings");
+    if (warnings.length > 0 && flags.isSet("--strict"))
+      throw new Refusal(warnings, "this is only a warning, but --strict refuses a rollback that has warnings");
     showPlan(invocation, plan, hasChanges);
     const shown = rollbackWarnings(plan.steps);
     const further = warnings.filter((text) => !shown.includes(text));

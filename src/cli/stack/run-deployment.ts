@@ -6,6 +6,7 @@ import {
 } from "../../api/generated/tswarm/v1/deployments.js";
 import { ReleasesService } from "../../api/generated/tswarm/v1/releases.js";
 import { authorText } from "../../model/history/author.js";
+import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import { changesServices } from "../../model/stacks/deployments.js";
 import { isStopped } from "../../model/stacks/handover-stop.js";
 import { withArticle } from "../../model/status/update-wording.js";
@@ -14,6 +15,7 @@ import { unlessFailed } from "../../operations/failure.js";
 import { listServices, listTasks, serviceName } from "../../operations/objects.js";
 import { deployInClient, undoInterrupted } from "../../rollout/deploy-in-client.js";
 import type { DeploymentSettings } from "../../rollout/plan/deployment-plan.js";
+import { isRolledBack } from "../../rollout/progress/concurrent-changes.js";
 import { type DeploymentWatcher, followDeployment, submitDeployment } from "../../rollout/submit.js";
 import type { AppliedChange } from "../../stacks/deploy/create-objects.js";
 import { CommandError, ExitCode } from "../failure.js";
@@ -125,8 +127,14 @@ export async function carryOut(
       throw new CommandError(`${CANCELLED}; ${end}${stopped}`, ExitCode.terminated);
     }
     if (cause && (failure!.service || display.changes.length > 0))
-      throw await failureOf(connection, deployment, cause, note);
-    if (cause) throw new CommandError(`${causeText(cause)}; ${leftoversText(stack, display)}`);
+      throw await failureOf(connection, plan, deployment, cause, note);
+    if (cause) {
+      const wasInPlace = display.changes.length === 0 && !changesServices(plan);
+      const left = wasInPlace
+        ? "the services already had the wanted settings, so nothing was changed"
+        : leftoversText(stack, display);
+      throw new CommandError(`${causeText(cause)}; ${left}`);
+    }
     if (!interrupt.signal.aborted) throw new CommandError(endText(deployment, display) + stopped);
     display.conclude(`${INTERRUPTED}; ${keptText(stack)}${stopped}`);
     return ExitCode.interrupted;
@@ -162,20 +170,22 @@ async function stoppedNote(connection: Connection, { stack, origin, handovers }:
   if (!stopped?.length) return "";
   const advice = origin?.restores
     ? "repeat the rollback, or deploy with --prune"
-    : `to finish the change, deploy with --prune; to undo it, run "tsctl stack rollback ${stack}"`;
-  return `${stopped.length === 1 ? "service" : "services"} ${stopped.map(serviceName).join(", ")} ${stopped.length === 1 ? "stays" : "stay"} stopped; ${advice}`;
+    : `to finish the replacement, deploy again with --prune; to undo it, run "tsctl stack rollback ${stack}"`;
+  return `${stopped.length === 1 ? "service" : "services"} ${stopped.map(serviceName).join(", ")} ${stopped.length === 1 ? "stays" : "stay"} stopped; the deployment had stopped ${stopped.length === 1 ? "that service in order to replace it" : "those services in order to replace them"}; ${advice}`;
 }
 
 /** Reads what runs after a failed deployment. */
 async function failureOf(
   connection: Connection,
+  { rollsBack }: DeploymentPlan,
   deployment: Deployment,
   cause: FailureCause,
   stopped: string,
 ): Promise<CommandError> {
   const { stack, state, failure } = deployment;
-  const [releases, tasks] = await Promise.all([
+  const [releases, services, tasks] = await Promise.all([
     unlessFailed(connection.call(ReleasesService.list, { stack, includesRunning: true })),
+    unlessFailed(listServices(connection, { labels: { [STACK_LABEL]: stack } })),
     cause.task && unlessFailed(listTasks(connection, { idPrefixes: [cause.task.id] })),
   ]);
   const notes = [
@@ -184,5 +194,7 @@ async function failureOf(
     state === State.SUPERSEDED ? supersededText(deployment) : "",
     stopped,
   ].filter(Boolean);
-  return failureError({ deployment, cause, releases, hasTask: Boolean(tasks?.length), notes });
+  const rolledBack = services?.filter(isRolledBack).map(serviceName) ?? [];
+  const hasTask = Boolean(tasks?.length);
+  return failureError({ deployment, cause, releases, hasTask, expectsUndo: rollsBack, rolledBack, notes });
 }

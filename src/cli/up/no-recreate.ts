@@ -67,7 +67,7 @@ function replacementText({ wanted: { name }, changes }: ServicePlan, added: read
   const services = `${added.length === 1 ? "service" : "services"} ${shortList(added)}`;
   const payloads = shortList(fields.map((field) => field.replace(PAYLOAD_FIELD, '$1 "$2"')));
   const cause = fields.every((field) => PAYLOAD_FIELD.test(field))
-    ? `${name} uses ${payloads}, whose content has changed; the deployment of the new ${services} would give ${name} the new content too`
+    ? `the content of ${payloads} has changed, and ${name} must be replaced to get the new content; tsctl deploys that content now because of the new ${services}`
     : change;
   return `${fact}; ${cause}; ${accept}; to deploy only ${services}, run "tsctl up --no-deps ${added.join(" ")}"`;
 }

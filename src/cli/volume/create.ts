@@ -41,7 +41,7 @@ const createVolume: Action = async (invocation) => {
   printWarnings(terminal, labelWarnings("volume", draft.labels));
   if (pin?.nodeId && pin.nodeId !== node.id) {
     printWarnings(terminal, [
-      `volume ${name} is pinned to node ${pin.nodeName}, which means that tasks use only the copy on that node; tasks do not use the copy on node ${nodeName(node)}; to move the data to ${nodeName(node)}, use "tsctl volume move"; to make tasks use the copy on ${nodeName(node)} without moving the data, use "tsctl volume pin"`,
+      `volume ${name} now exists on node ${nodeName(node)}, but tasks will not use it there; a volume of the same name is already pinned to node ${pin.nodeName}, and tasks use only that one; to move the data to ${nodeName(node)}, use "tsctl volume move"; to make tasks use the volume on ${nodeName(node)} without moving the data, use "tsctl volume pin"`,
     ]);
   }
   if (settings.format === "json") printJson(invocation, [{ id: made, name: made, node: nodeName(node) }]);

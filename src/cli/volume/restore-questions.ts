@@ -53,7 +53,7 @@ export async function askForBackup(
   terminal.writeError(`${visible(reason)}\n${table}"tsctl backup ls ${volume}" lists all backups\n`);
   if (!answers) throw new UsageError("nothing was changed; choose a backup with --backup ID or --at TIME");
   const answer = await answers.ask("ID of the backup to restore: ");
-  if (answer === "") throw new CommandError("nothing was changed");
+  if (answer === "") throw new CommandError("you chose no backup, so nothing was changed");
   // "1" or "2" is meant as a row, and could be the start of another row's ID.
   if (!/^[0-9a-f]{4,}$/.test(answer))
     throw new CommandError(

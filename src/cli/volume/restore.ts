@@ -15,7 +15,7 @@ import { findNode } from "../../operations/objects.js";
 import { requireSupport } from "../../operations/volumes/pins.js";
 import { addChoiceFlags } from "../backup/read-backup.js";
 import type { CommandDefinition } from "../command-maker.js";
-import { CommandError, UsageError } from "../failure.js";
+import { CommandError, DECLINED, UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import type { Action, Invocation } from "../invocation.js";
 import { parseSince } from "../logs/since.js";
@@ -110,7 +110,7 @@ async function agree(
     throw new UsageError(
       "nothing was changed, because there is no terminal to ask for confirmation; to go on without asking, add --force",
     );
-  if (!/^y(es)?$/i.test(await answers.ask("Go on? [y/N] "))) throw new CommandError("nothing was changed");
+  if (!/^y(es)?$/i.test(await answers.ask("Go on? [y/N] "))) throw new CommandError(DECLINED);
   // The consent is for this backup and this node, whatever has happened while the question was open.
   const agreed = await start({ ...request, at: undefined, snapshotId: snapshot!.id, nodeId, isConfirmed: true });
   const news = agreed.risks.filter((risk) => !risks.includes(risk));

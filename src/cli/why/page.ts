@@ -88,7 +88,7 @@ function calmText(unanswered: readonly Unanswered[], what = "Nothing"): string {
 }
 
 function unansweredLines(unanswered: readonly Unanswered[]): readonly string[] {
-  return section("No answer", columns(unanswered.map(({ source, reason }) => [source, reason])));
+  return section("What could not be checked", columns(unanswered.map(({ source, reason }) => [source, reason])));
 }
 
 /** Names the subject of a problem, which its summary and cause call "it". */
@@ -131,9 +131,13 @@ function historyLines(history: readonly PastEvent[], nowMs: number): readonly st
   );
 }
 
+/** A text that begins with a dash is an item of a list, and is wrapped as one. */
 function columns(rows: readonly (readonly [label: string, text: string])[]): readonly string[] {
   const width = Math.max(0, ...rows.map(([label]) => label.length));
-  return rows.flatMap(([label, text]) => indented(text, `  ${label.padEnd(width)}  `));
+  return rows.flatMap(([label, text]) => {
+    const [, bullet = "", rest = text] = /^(- )(.*)/s.exec(text) ?? [];
+    return indented(rest, `  ${label.padEnd(width)}  ${bullet}`);
+  });
 }
 
 function section(title: string, lines: readonly string[]): readonly string[] {

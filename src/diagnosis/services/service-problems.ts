@@ -146,9 +146,12 @@ function slotProblems(serviceCase: ServiceCase, slots: readonly Slot[], summary:
         ? ", but they keep failing"
         : "";
     const unhealthy = `, but ${group.length} ${group.length === 1 ? "is" : "are"} unhealthy`;
+    // Without this, the summary would read as if all were well.
+    const stuck = isCovered || isScheduled(serviceCase.service) ? ", but a new task is not running yet" : "";
     const but: Partial<Record<Symptom["kind"], string>> = {
       silent: ", but connections are refused",
       failing,
+      stuck,
       unhealthy,
     };
     const problem: Problem = {

@@ -12,6 +12,7 @@ import { blockerAdvice, blockerText, isOver } from "../../model/stacks/deploymen
 import { readUpdateFailure } from "../../model/status/update-report.js";
 import { describeUpdateFailure } from "../../model/status/update-wording.js";
 import { counted } from "../../model/text/format.js";
+import { clausesOf, hintOf } from "../../model/text/message-parts.js";
 import { serviceName } from "../../operations/objects.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
 import { readable } from "../wording.js";
@@ -62,16 +63,16 @@ export function deploymentAccounts(
   );
   return entries
     .slice(Math.max(0, last))
-    .map((entry) => accountOf(snapshot, entry, nowMs))
+    .map((entry, at) => accountOf(snapshot, entry, nowMs, at > 0))
     .reverse();
 }
 
-function accountOf(snapshot: ClusterSnapshot, entry: Entry, nowMs: number): DeploymentAccount {
+function accountOf(snapshot: ClusterSnapshot, entry: Entry, nowMs: number, isLater: boolean): DeploymentAccount {
   const deployment = entry.deployment!;
   const { id, author, time, release, restores, blocker, undoFailure, undoNotes } = deployment;
-  const what = restores
-    ? `the rollback to release ${restores}`
-    : `the deployment${release ? ` of release ${release}` : ""}`;
+  const unnumbered = isLater ? "a newer deployment" : "the deployment";
+  const ofRelease = release ? `the deployment of release ${release}` : unnumbered;
+  const what = restores ? `the rollback to release ${restores}` : ofRelease;
   const age = humanDuration(Math.max(1000, nowMs - timestampMs(time)));
   const state =
     (deployment.isCancelled && !deployment.failure && CANCELLED_STATES[deployment.state]) ||
@@ -94,6 +95,14 @@ function waitLines({ name, progress, waitsFor }: DeployedService): readonly stri
   return converged ? [] : [`${name} waits for its ${step ? "pre-start step" : `tasks: ${running} of ${wanted} run`}`];
 }
 
+/** The leader's text may advise the command that prints this line. */
+function undoFailureLine(reason: string): string {
+  const text = clausesOf(reason)
+    .filter((clause) => !hintOf(clause)?.[1].startsWith("tsctl why"))
+    .join("; ");
+  return text.startsWith("the rollback ") ? text : `the rollback has failed: ${text}`;
+}
+
 function failureLines(snapshot: ClusterSnapshot, { stack, failure, undoFailure }: Deployment): readonly string[] {
   if (!failure) return [];
   const { message, service: name, task } = failure;
@@ -105,7 +114,7 @@ function failureLines(snapshot: ClusterSnapshot, { stack, failure, undoFailure }
   return [
     describeUpdateFailure(readUpdateFailure(failure), { quote }) || (name && `service ${name} did not start`),
     task?.reason && !message.includes(task.reason) ? `task ${task.name}: ${quote(task.reason)}` : "",
-    undoFailure && `the rollback: ${describeUpdateFailure(readUpdateFailure({ message: undoFailure }), { quote })}`,
+    undoFailure && undoFailureLine(describeUpdateFailure(readUpdateFailure({ message: undoFailure }), { quote })),
   ]
     .filter((line) => line !== "")
     .map((line) => readable(snapshot, line));

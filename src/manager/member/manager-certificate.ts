@@ -163,7 +163,7 @@ export class ManagerCertificate {
     const { nodeId, issue, clock } = this.#options;
     if (!issue)
       throw new ManagerStartError(
-        "this manager has no certificate; start it with --bootstrap to create a cluster, or with --support-socket to request a certificate from tswarmd",
+        "this manager has no certificate, and no tswarmd to ask for one; normally tswarmd starts the manager; if you run the manager by hand, add --bootstrap to create a cluster, or --support-socket with the socket of tswarmd",
       );
     const { csrPem, keyPem } = makeCsr();
     let answer: CertificateAnswer;

@@ -59,7 +59,7 @@ function obstacleOf(wanted: ImagesOfService, spec: ServiceSpec | undefined): str
     return `${service} has different pre_start steps than the Compose files`;
   const mounted = container.mounts.filter(isImageMount).map(({ target }) => target);
   const missing = [...wanted.mountedImages.keys()].find((target) => !mounted.includes(target));
-  return missing === undefined ? undefined : `${service} mounts no image at ${missing}`;
+  return missing === undefined ? undefined : `the Compose files add an image mount at ${missing} to ${service}`;
 }
 
 /** Whether a service was deployed to run once. A condition that is new in the files must not change its restart policy. */

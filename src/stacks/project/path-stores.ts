@@ -243,7 +243,7 @@ function goneText({ name, inPlace, volume }: PathStore, facts: PathFacts): strin
     case "unpinned":
       return `the data of ${name} was last in ${inPlace.source} on node ${node}, but the project could now start on another node, without that data; to use the data on node ${node} again, run "tsctl volume pin ${volume} --node ${node}"; otherwise ${anew}`;
     default:
-      return `${copy} is lost, because it was in ${inPlace.source} on a node that was removed; if you have a backup, restore it to your local ${name}; with or without a backup, then add ${EMPTY_VOLUMES_FLAG} to deploy whatever your local ${name} contains; that flag deletes nothing`;
+      return `${copy} is lost, because it was in ${inPlace.source} on a node that was removed; to deploy your local ${name} instead, add ${EMPTY_VOLUMES_FLAG}, which deletes nothing; if you have a backup, first restore it to your local ${name}`;
   }
 }
 

@@ -228,7 +228,7 @@ test("what the leader has not told is named, where it may hide a problem", (t) =
   t.is(clusterPage(snapshotOf(told), [], NOW_MS), "Nothing is wrong with 4 services and 1 node.\n");
   t.regex(
     clusterPage(snapshotOf({ ...told, backups: undefined }), [], NOW_MS),
-    /^Nothing is known to be wrong with .*\n\nNo answer:\n {2}backups /,
+    /^Nothing is known to be wrong with .*\n\nWhat could not be checked:\n {2}backups /,
   );
 });
 

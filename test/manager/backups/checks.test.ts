@@ -50,7 +50,7 @@ test("labels that would not take effect are refused", async (t) => {
   ];
   for (const draft of fine) t.deepEqual(await check(world, draft), []);
   t.deepEqual(await check(world, { labels: { ...NIGHTLY, "tswarm.at-most-one": "true" }, volumes: ["data", NFS] }), [
-    "the backups do not cover the writable mount at /1 (far)",
+    "the backups do not cover the writable mount at /1 (volume far)",
   ]);
   await world.deploy("db", { labels: labelled({ dump: "x" }) });
   const more = { labels: labelled({ dump: "x" }), volumes: ["data", "files"] };

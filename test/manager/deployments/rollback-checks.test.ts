@@ -69,7 +69,7 @@ test("other warnings of a deployment stop a rollback only with --strict", async 
   const { run, deploy, images } = await startWithVolumes(t);
   await run(deploy(file("1", "1"), "", VOLUMES));
   await run(deploy(file("2", "2", { volumes: ["other:/data"] }), "", VOLUMES));
-  const warning = /service shop_db: volume shop_other is no longer mounted/;
+  const warning = /service shop_db: this change unmounts volume shop_other/;
   const strict = await run(`${ROLLBACK} --strict`, 1);
   t.regex(strict.stderr, warning);
   t.deepEqual([strict.stdout, images()], ["", ["db:2", "web:2"]]);

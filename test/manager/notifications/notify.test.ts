@@ -187,7 +187,10 @@ test.serial("bad input gets one line without the URL, and stores nothing", async
     [await add("two", "", `${url}\n${url}`), /must contain exactly one URL/],
     [await add("kind", "--kind mail"), /--kind must be one of webhook, /],
     [await tsctl(`notify add a --url-secret ${url}`), /takes the name of a secret/],
-    [await tsctl(`notify add ${url} --url-secret gone`), /name must have at most 63 letters/],
+    [
+      await tsctl(`notify add ${url} --url-secret gone`),
+      /name of the notification target is not valid.* up to 63 letters/s,
+    ],
     [await tsctl("notify add a --url-secret none"), /no such secret: none/],
     [await tsctl("notify add a"), /--url-secret is required/],
     [await add("beat", "--kind heartbeat --errors-only"), /a heartbeat target only gets regular pings/],

@@ -134,7 +134,7 @@ test("a volume on a silent node is named if a task has run on it", async (t) => 
   const world = await VolumeWorld.of(t);
   await world.deploy("app");
   await world.setNode("a", "down");
-  t.regex(await change(world, "app", { volumes: [] }), /^volume data is no longer mounted; its data stays on node a$/);
+  t.regex(await change(world, "app", { volumes: [] }), /^this change unmounts volume data; its data stays on node a$/);
 });
 
 test("a crash, a move and a task that waits leave nothing behind", async (t) => {

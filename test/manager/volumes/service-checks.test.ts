@@ -92,7 +92,7 @@ const WARNINGS: readonly (readonly [string, Prepare, service: string, SpecDraft,
     NOTHING,
     "db",
     { volumes: ["date"] },
-    [/^volume data is no longer mounted; its data stays on node a$/],
+    [/^this change unmounts volume data; its data stays on node a$/],
   ],
   ["an anonymous volume", NOTHING, "db", { volumes: ["data", ""] }, [/^the volume at \/1 has no name/]],
   [

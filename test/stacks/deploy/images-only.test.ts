@@ -76,7 +76,7 @@ test("what needs more than a new image is refused before the first change", asyn
       1,
       /shop_web has different pre_start steps than the Compose files/,
     ],
-    [SHOP.replace("/assets", "/other"), TAG, "", 1, /shop_web mounts no image at \/other/],
+    [SHOP.replace("/assets", "/other"), TAG, "", 1, /add an image mount at \/other to the service shop_web/],
     [SHOP, TAG, " --prune", 2, /--prune cannot be combined with --images-only/],
     [SHOP, TAG, " --apply-ignored-keys", 2, /--apply-ignored-keys cannot be combined with --images-only/],
   ] as const) {

@@ -9,7 +9,7 @@ import { withArticle } from "../../../model/status/update-wording.js";
 import { firstFew } from "../../../model/text/format.js";
 import { clausesOf, type Hint, hintOf, isAdvice } from "../../../model/text/message-parts.js";
 import { COMPLETED_TASK } from "../../../model/updates/awaited-checks.js";
-import { MIGRATIONS_STAY } from "../../../rollout/undo-notes.js";
+import { MIGRATIONS_STAY, servicesText } from "../../../rollout/undo-notes.js";
 import { DetailedError } from "../../failure.js";
 import { failureSentence, logLines, shownFailure } from "../../service/progress/failure-text.js";
 import { causeClausesOf, type FailureCause } from "./cause.js";
@@ -26,6 +26,10 @@ export interface FailedDeployment {
   readonly releases: ListReleasesResponse | undefined;
   /** Whether a task that has failed still has its log. */
   readonly hasTask: boolean;
+  /** Whether the user expects a rollback after a failure. */
+  readonly expectsUndo: boolean;
+  /** The services that have rolled back by their own update policy. */
+  readonly rolledBack: readonly string[];
   /** What else the user has to know of the outcome. */
   readonly notes: readonly string[];
 }
@@ -35,8 +39,10 @@ export function failureError(failed: FailedDeployment): DetailedError {
   const { state, release, undoNotes } = deployment;
   const { obstacle } = readUpdateFailure(cause.failure).report ?? {};
   const isUndone = state === State.ROLLED_BACK;
-  const causes = causeLines(deployment, cause);
-  const outcome = [undoFailureText(deployment), ...notes].flatMap(clausesOf);
+  const causes = causeLines(failed);
+  // Advice to repeat the undo's step would be taken for advice to deploy the failed version again.
+  const ofFailedUndo = clausesOf(undoFailureText(deployment)).filter((clause) => !clause.startsWith("repeat "));
+  const outcome = [...ofFailedUndo, ...notes.flatMap(clausesOf)];
   const ofUndo = isUndone ? undoNotes.flatMap(clausesOf) : [];
   const factsOf = (clauses: readonly string[]): string[] =>
     clauses.filter((one) => !isAdvice(one)).map(failureSentence);
@@ -46,10 +52,11 @@ export function failureError(failed: FailedDeployment): DetailedError {
     ...logLines(cause.place, cause.log),
     ...factsOf(outcome),
     ...stateLines(failed),
+    ...earlierFailureLines(failed),
     ...factsOf(ofUndo),
     ...keptLines(failed),
     ...(wayBack(failed) && obstacle?.text === COMPLETED_TASK
-      ? ["Unlike an automatic rollback, the command below does not run completed migrations again."]
+      ? ['You can still use "tsctl stack rollback", which does not run that task again.']
       : []),
     ...(release === 1 && !isUndone && obstacle?.kind !== "no-previous"
       ? ["There is no earlier release to return to."]
@@ -91,13 +98,14 @@ function undoFailureText(deployment: Deployment): string {
 }
 
 /** The leader's message describes the update at the time of its failure, which is over after an undo. */
-function causeLines(deployment: Deployment, cause: FailureCause): readonly string[] {
+function causeLines({ deployment, cause, expectsUndo }: FailedDeployment): readonly string[] {
   const what = deployment.restores ? "rollback" : "deployment";
   const { failure, task, place } = cause;
   const { route } = failure;
   if (route && task) {
     const { status, route: name } = route.result!;
     const isLostPage = status === FORBIDDEN || status === 404;
+    const withoutUndo = expectsUndo ? ", so nothing was rolled back" : "";
     const elsewhere = ", so the cause may be in a service that it uses";
     return [
       `task ${place} ${task.reason}`,
@@ -109,7 +117,7 @@ function causeLines(deployment: Deployment, cause: FailureCause): readonly strin
       ...(isLostPage
         ? [`if ${status} is expected there, set the label ${routeLabel(name, "check")} to another path, or to none`]
         : []),
-      ...(route.wasBroken ? [`this route was already failing before this ${what}`] : []),
+      ...(route.wasBroken ? [`this route was already failing before this ${what}${withoutUndo}`] : []),
       ...(changedServices(deployment).includes(failure.service)
         ? []
         : [`service ${failure.service} itself was not changed${route.wasBroken ? "" : elsewhere}`]),
@@ -139,13 +147,27 @@ function stateLines(failed: FailedDeployment): readonly string[] {
   const isAnyGone = changed.some((name) => !removed.includes(name) && !entries.some(({ service }) => service === name));
   const all = isAnyGone ? "All remaining services" : "All services";
   const left = isFullyUndone(deployment) ? undefined : { release, service: cause.failure.service, changed };
-  return runningLines(entries, left, (version) => {
-    if (!wayBack(failed)?.isRunning) return [`${all} run ${version}.`];
+  const undone = [...failed.rolledBack, ...undoChanges.map(({ name }) => name)];
+  const altered = entries.filter(({ service }) => changed.includes(service) && !undone.includes(service));
+  const lines = runningLines(entries, left, (version) => {
+    if (!wayBack(failed)?.isRunning || altered.length === 0) return [`${all} run ${version}.`];
+    const next = `so a task that restarts will run the failed ${release ? `release ${release}` : "version"}`;
     return [
       `The running tasks are still those of ${version}.`,
-      `But the services may already be set to the failed ${release ? `release ${release}` : "version"}, which a restarted task would then use.`,
+      servicesLine(altered, [`already has the new settings, ${next}`, `already have the new settings, ${next}`]),
     ];
   });
+  const isRemovalUntold = hasUndoFailedMidway(deployment) && removed.length > 0;
+  return isRemovalUntold ? [...lines, `The rollback has removed the new ${servicesText(removed)}.`] : lines;
+}
+
+/** Explains why the way back passes over releases that services run. */
+function earlierFailureLines(failed: FailedDeployment): readonly string[] {
+  const back = wayBack(failed);
+  if (!back) return [];
+  const running = new Set(failed.releases?.running?.entries.flatMap(({ numbers }) => numbers));
+  const passed = [...running].filter((number) => number > back.release && number < failed.deployment.release);
+  return passed.length > 0 ? [`The earlier ${releasesText(passed.sort((a, b) => a - b))} did not succeed either.`] : [];
 }
 
 /** Says how far a rollback by hand has come. The number under which it is recorded would only confuse. */
@@ -156,11 +178,15 @@ function rollbackLines(entries: readonly RunningReleases_Entry[], deployment: De
     if (isDown) return DOWN;
     const shown = [...new Set(numbers.map((number) => (number > 0 && number === release ? restores : number)))];
     const releases = `${shown.length > 1 ? "a mix of " : ""}${releasesText(shown)}`;
-    if (changed.includes(service)) return [`now runs ${releases}`, `now run ${releases}`];
+    if (changed.includes(service))
+      return [`was updated, and now runs ${releases}`, `were updated, and now run ${releases}`];
     if (numbers.includes(release)) return ["was not changed", "were not changed"];
-    return [`was not changed, and runs ${releases}`, `were not changed, and run ${releases}`];
+    return [`was not changed, and still runs ${releases}`, `were not changed, and still run ${releases}`];
   };
-  return [...Map.groupBy(entries, (one) => outcomeOf(one)[0]).values()].map((alike) =>
+  const changedFirst = entries.toSorted(
+    (a, b) => Number(changed.includes(b.service)) - Number(changed.includes(a.service)),
+  );
+  return [...Map.groupBy(changedFirst, (one) => outcomeOf(one)[0]).values()].map((alike) =>
     servicesLine(alike, outcomeOf(alike[0]!)),
   );
 }
@@ -179,7 +205,9 @@ function keptLines(failed: FailedDeployment): readonly string[] {
     target.services.some((one) => one.name === name) ? "rolls back" : "removes",
   );
   const effects = [...byEffect].map(([effect, names]) => `${effect} ${firstFew(names, MAX_NAMED_SERVICES)}`);
-  return effects.length > 0 ? [`The command below ${effects.join(" and ")} despite this risk.`] : [];
+  return effects.length > 0
+    ? [`If you accept this risk, use "tsctl stack rollback", which ${effects.join(" and ")}.`]
+    : [];
 }
 
 /**
@@ -217,7 +245,7 @@ export function runningLines(
       .map(({ service, numbers }) => {
         const releases = releasesText(numbers);
         if (numbers.length === 1 && isUntouched(service, numbers[0]!))
-          return `The service ${service} is unchanged in ${releases}.`;
+          return `The service ${service} runs the same version as before ${releases}.`;
         return `The service ${service} ${numbers.length === 1 ? "is left at the failed" : "runs a mix of"} ${releases}.`;
       }),
     ...(down.length > 0 ? [servicesLine(down, DOWN)] : []),

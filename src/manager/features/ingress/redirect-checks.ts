@@ -41,6 +41,6 @@ export function loopingRoutes(routes: readonly ProxyRoute[]): { serviceId: strin
   });
   return [...redirectLoops(sites)].map(([{ host, path, shares }, loop]) => ({
     serviceId: shares[0]!.serviceId,
-    text: `route ${host}${path} redirects in a loop, because its redirect leads back to the same route (${loop}); redirect to a URL that does not redirect back`,
+    text: `route ${host}${path} redirects in a loop (${loop}); the last of these URLs matches the same route, and so is redirected again; redirect to a URL that does not redirect back`,
   }));
 }

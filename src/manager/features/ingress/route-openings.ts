@@ -80,7 +80,7 @@ function lossOf(before: ProxyRoute | undefined, after: ProxyRoute | undefined) {
     return (
       open && {
         serviceId: open.serviceId,
-        text: "is served again, and admits every client because it has no access rules",
+        text: "was closed to all clients, and now admits every client because it has no access rules",
       }
     );
   }

@@ -133,6 +133,6 @@ function targetNamed(read: StoreReader, name: string): NotificationTarget {
 function checkName(name: string): void {
   if (TARGET_NAME.test(name)) return;
   throw invalidArgument(
-    `a notification target's name must have at most 63 letters, digits and "_.-", and must begin with a letter or digit`,
+    `the name of the notification target is not valid; the name is a short label of your choice, such as "phone", and not the target's URL; it can have up to 63 letters, digits and "_.-", and must begin with a letter or digit`,
   );
 }

@@ -153,6 +153,12 @@ export function backupWarnings(read: StoreReader, service: Service, survey: Surv
   ];
 }
 
+function sourceText(mount: Mount): string {
+  const path = hostPathOf(mount);
+  if (path !== undefined) return `${path} on the host`;
+  return mount.source ? `volume ${mount.source}` : "an anonymous volume";
+}
+
 /** Names the writable mounts that the backups of a service leave out. A schedule that is off, or the label of a cache, says that this is meant. */
 function uncoveredMounts(
   read: StoreReader,
@@ -169,7 +175,7 @@ function uncoveredMounts(
   });
   if (left.length === 0) return [];
   const binds = left.filter((mount) => hostPathOf(mount) !== undefined && !isPinnedDirectory(mount, spec?.annotations));
-  const names = left.map((mount) => `${mount.target} (${(hostPathOf(mount) ?? mount.source) || "no name"})`);
+  const names = left.map((mount) => `${mount.target} (${sourceText(mount)})`);
   const advice = binds.length > 0 ? `; ${pinAdvice(binds, spec)}` : "";
   return [`the backups do not cover the writable mount${left.length > 1 ? "s" : ""} at ${names.join(", ")}${advice}`];
 }

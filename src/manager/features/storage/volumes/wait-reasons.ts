@@ -210,7 +210,7 @@ function recoveryHold({ name, nodeName, recoveryDoubt }: VolumePin, read: StoreR
   const node = awaited.length === 1 ? `node ${nodeNameOf(read, awaited[0]!)}` : "another node";
   const text = recoveryDoubt?.nodeId
     ? `has a newer copy on node ${nodeNameOf(read, recoveryDoubt.nodeId)} than on ${nodeName}; for details, run "tsctl why"`
-    : `waits for ${node}, which may have a newer copy of the data; the cluster was recovered, and has not heard from that node since; for details, run "tsctl why"`;
+    : `waits for ${node}, which may have a newer copy of the data; the cluster was recovered from an older state, and that node has not connected since; for details, run "tsctl why"`;
   return { kind: "volume", volume: name, text };
 }
 
