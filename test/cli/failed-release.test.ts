@@ -27,7 +27,8 @@ interface Case {
   readonly deployment: Parameters<typeof Deployment.fromPartial>[0];
   /** The releases that each service runs. Of the stack's releases, only the first has succeeded. */
   readonly running: Readonly<Record<string, readonly number[]>>;
-  readonly rolledBack?: readonly string[];
+  readonly withNewSettings?: readonly string[];
+  readonly stopped?: readonly string[];
   readonly lines: readonly string[];
 }
 
@@ -39,6 +40,7 @@ const CASES: Readonly<Record<string, Case>> = {
   "a service that stores the failed release is named": {
     deployment: { release: 2, changes: [change("updated", "shop_web")] },
     running: { shop_db: [1], shop_web: [1] },
+    withNewSettings: ["shop_web"],
     lines: [
       "The running tasks are still those of release 1.",
       "The service shop_web already has the new settings, so a task that restarts will run the failed release 2.",
@@ -47,8 +49,13 @@ const CASES: Readonly<Record<string, Case>> = {
   "a service that has rolled back by itself is not said to store the failed release": {
     deployment: { release: 2, changes: [change("updated", "shop_web")] },
     running: { shop_db: [1], shop_web: [1] },
-    rolledBack: ["shop_web"],
     lines: ["All services run release 1."],
+  },
+  "a service that the user has stopped is not reported as a fault": {
+    deployment: { release: 2, state: State.ROLLED_BACK, changes: [change("updated", "shop_web")] },
+    running: { shop_db: [1], shop_web: [1] },
+    stopped: ["shop_db"],
+    lines: ['The service shop_db is still stopped by "tsctl stop".', "All other services run release 1."],
   },
   "running releases that the way back passes over are said to have failed": {
     deployment: { release: 4, changes: [change("updated", "shop_web")] },
@@ -98,7 +105,7 @@ const CASES: Readonly<Record<string, Case>> = {
   },
 };
 
-for (const [title, { deployment, running, rolledBack = [], lines }] of Object.entries(CASES)) {
+for (const [title, { deployment, running, withNewSettings = [], stopped = [], lines }] of Object.entries(CASES)) {
   test(title, (t) => {
     const { details } = failureError({
       deployment: Deployment.fromPartial({ stack: "shop", state: State.FAILED, failure: FAILURE, ...deployment }),
@@ -109,7 +116,8 @@ for (const [title, { deployment, running, rolledBack = [], lines }] of Object.en
       }),
       hasTask: false,
       expectsUndo: false,
-      rolledBack,
+      withNewSettings,
+      stopped,
       notes: [],
     });
     t.deepEqual(details, [`The ${CAUSE}.`, ...lines]);

@@ -146,7 +146,7 @@ test("a manager without a history and a leader that records none are explained",
   t.is(status, 1);
   t.regex(
     oneLine(stderr),
-    /^tsctl: warning: the leader, old1, runs Docker and records no history.*\ntsctl: a manager runs an earlier release/,
+    /^tsctl: warning: the latest events may be missing, because the leader, old1, runs Docker, .*\ntsctl: a manager runs an earlier release/,
   );
 });
 

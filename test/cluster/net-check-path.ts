@@ -50,7 +50,7 @@ export async function checkConnections(t: ExecutionContext, cluster: Cluster): P
   t.deepEqual(running(cluster, "db"), [before!]);
   t.regex(
     cluster.control(["events", "--until", "0s", "--since", "1h"]),
-    /task check .*connection checked from task web\.\S+ on host1/,
+    /task check .*a network check \(tsctl net check\) was started in task web\.\S+ on host1/,
   );
   cluster.control(["service", "rm", "db"]);
 }

@@ -100,7 +100,10 @@ export class NodeTraffic {
       this.#refusals = refusals ?? this.#refusals;
       this.#ledger.add(backends, view());
       const hasLasted = problem !== "" && this.#failure.problem !== "";
-      if (hasLasted && !this.#failure.hasLasted) log(`cannot count traffic: ${problem}`, "warning");
+      if (hasLasted && !this.#failure.hasLasted) {
+        const effect = "this affects only the statistics of traffic, and tswarmd keeps trying";
+        log(`cannot read the traffic counters of this node: ${problem}; ${effect}`, "warning");
+      }
       this.#failure = { problem, hasLasted };
     });
     return this.#reading;

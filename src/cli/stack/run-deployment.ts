@@ -1,4 +1,5 @@
 /** Runs a deployment for a command: submits it, shows its progress, and turns its outcome into an exit status. */
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import {
   type Deployment,
   type DeploymentPlan,
@@ -9,7 +10,9 @@ import { authorText } from "../../model/history/author.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import { changesServices } from "../../model/stacks/deployments.js";
 import { isStopped } from "../../model/stacks/handover-stop.js";
+import { isStoppedByUser } from "../../model/stacks/user-stop.js";
 import { withArticle } from "../../model/status/update-wording.js";
+import { isSameTask } from "../../model/task-meaning.js";
 import type { Connection } from "../../operations/connection.js";
 import { unlessFailed } from "../../operations/failure.js";
 import { listServices, listTasks, serviceName } from "../../operations/objects.js";
@@ -177,13 +180,13 @@ async function stoppedNote(connection: Connection, { stack, origin, handovers }:
 /** Reads what runs after a failed deployment. */
 async function failureOf(
   connection: Connection,
-  { rollsBack }: DeploymentPlan,
+  plan: DeploymentPlan,
   deployment: Deployment,
   cause: FailureCause,
   stopped: string,
 ): Promise<CommandError> {
   const { stack, state, failure } = deployment;
-  const [releases, services, tasks] = await Promise.all([
+  const [releases, services = [], tasks] = await Promise.all([
     unlessFailed(connection.call(ReleasesService.list, { stack, includesRunning: true })),
     unlessFailed(listServices(connection, { labels: { [STACK_LABEL]: stack } })),
     cause.task && unlessFailed(listTasks(connection, { idPrefixes: [cause.task.id] })),
@@ -194,7 +197,18 @@ async function failureOf(
     state === State.SUPERSEDED ? supersededText(deployment) : "",
     stopped,
   ].filter(Boolean);
-  const rolledBack = services?.filter(isRolledBack).map(serviceName) ?? [];
-  const hasTask = Boolean(tasks?.length);
-  return failureError({ deployment, cause, releases, hasTask, expectsUndo: rollsBack, rolledBack, notes });
+  const hasNewSettings = (service: Service): boolean => {
+    const planned = plan.services.find(({ name }) => name === serviceName(service))?.spec;
+    return planned !== undefined && !isRolledBack(service) && isSameTask(service.spec?.task, planned.task);
+  };
+  return failureError({
+    deployment,
+    cause,
+    releases,
+    hasTask: Boolean(tasks?.length),
+    expectsUndo: plan.rollsBack,
+    withNewSettings: services.filter(hasNewSettings).map(serviceName),
+    stopped: services.filter(({ spec }) => isStoppedByUser(spec)).map(serviceName),
+    notes,
+  });
 }

@@ -67,9 +67,9 @@ function replacementText({ wanted: { name }, changes }: ServicePlan, added: read
   const services = `${added.length === 1 ? "service" : "services"} ${shortList(added)}`;
   const payloads = shortList(fields.map((field) => field.replace(PAYLOAD_FIELD, '$1 "$2"')));
   const cause = fields.every((field) => PAYLOAD_FIELD.test(field))
-    ? `the content of ${payloads} has changed, and ${name} must be replaced to get the new content; tsctl deploys that content now because of the new ${services}`
+    ? `the content of ${payloads} has changed, and ${name} must be replaced to get the new content; --no-recreate keeps the old content only as long as no new service needs it`
     : change;
-  return `${fact}; ${cause}; ${accept}; to deploy only ${services}, run "tsctl up --no-deps ${added.join(" ")}"`;
+  return `${fact}; ${cause}; ${accept}; to add ${services} without touching ${name}, run "tsctl up --no-deps ${added.join(" ")}"`;
 }
 
 /** Refuses the flags that contradict --no-recreate or --scale. @throws UsageError */

@@ -166,7 +166,8 @@ function refuseWithheld(project: ComposeProject, withheld: readonly string[]): v
   throw new DetailedError(
     `nothing was changed: your client certificate cannot read the ${names.length === 1 ? "variable" : "variables"} ${shortList(names)}, which the cluster stores`,
     [
-      `Your certificate can read ${shortList(names)} only after someone with full access has deployed these files with "tsctl up".`,
+      "A limited certificate can read only the variables that the deployed Compose files use.",
+      `Ask someone with full access to deploy your files once with "tsctl up".`,
       `Until then, set ${shortList(names)} in your shell.`,
     ],
   );

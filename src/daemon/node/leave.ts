@@ -63,8 +63,10 @@ export async function leaveManagers(node: ClusterNode, isForced: boolean, log: L
   } catch (error) {
     const { code, details } = error as { code: number; details: string };
     if (!isForced) throw new StatusError(code, details);
+    // The manager's advice is for a node that stays.
+    const [firstClause] = details.split(/[.;:] /);
     log(
-      `this node is leaving by force, but could not be removed from the list of managers: ${details}; the other managers may still count this node toward their quorum; to remove this node, run "tsctl node demote" and "tsctl node rm" on another manager`,
+      `this node is leaving by force, without having been removed from the list of managers (${firstClause}); if the cluster has other managers, they still count this node toward their quorum; once they have a leader, remove this node there with "tsctl node demote" and "tsctl node rm"`,
     );
   }
 }

@@ -153,7 +153,7 @@ export class ClusterNode {
     if (plan.manager && !plan.manager.forceNewCluster) this.manager.promote(plan.manager);
     this.#identity!.start();
     await this.#startAgent();
-    log(`node ${this.membership.nodeId} (${this.hostname}) runs`);
+    log(`node ${this.membership.nodeId} (${this.hostname}) runs as a member of the cluster`);
   }
 
   /** Stops the node and releases its resources. Tasks keep running, and the network state in the kernel stays. */

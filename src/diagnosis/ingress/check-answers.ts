@@ -7,6 +7,7 @@ import { hostlessCheck, isHostless } from "../../model/ingress/hostless-checks.j
 import { runsWithTraffic } from "../../model/readiness/readiness.js";
 import { DEFAULT_PROGRESS_DEADLINE_MS, progressDeadlineMs } from "../../model/updates/progress-deadline.js";
 import { nameList } from "../../operations/name-list.js";
+import { createdMs } from "../../operations/objects.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
 import { findingOf, type SourceFinding } from "../explain/explanation.js";
 import { changedMs, isDown, type ServiceCase } from "../facts.js";
@@ -80,6 +81,13 @@ export function answersText<One extends TaskResult>(
 
 /** Shows the checks that pass. The others are problems. */
 export function checkFindings(snapshot: ClusterSnapshot, serviceId: string, only?: Task): readonly SourceFinding[] {
-  const passing = answersOf(snapshot, serviceId).filter((one) => passes(one.result) && (!only || one.task === only));
-  return passing.length > 0 ? [findingOf("agent", "route-check", answersText(snapshot, passing))] : [];
+  const answers = answersOf(snapshot, serviceId);
+  const passing = answers.filter((one) => passes(one.result) && (!only || one.task === only));
+  // During an update, the old task of a slot has the same name as the new one.
+  const noteOf = ({ task }: CheckAnswer): string => {
+    const isNewer = ({ task: other }: CheckAnswer): boolean =>
+      placedTaskName(snapshot, other) === placedTaskName(snapshot, task) && createdMs(other) > createdMs(task);
+    return answers.some(isNewer) ? " (the old task)" : "";
+  };
+  return passing.length > 0 ? [findingOf("agent", "route-check", answersText(snapshot, passing, noteOf))] : [];
 }

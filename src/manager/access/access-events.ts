@@ -91,8 +91,14 @@ export const RECORDED_CALLS: Readonly<Record<string, RecordedCall>> = {
       return { type: "volume", id: name, action: "copy", attributes: { name }, message, nodeId };
     },
   },
-  [ComposeProjectsService.stop.path]: projectChange("takeover", "stopped for a takeover"),
-  [ComposeProjectsService.restore.path]: projectChange("takeover-undo", "restored"),
+  [ComposeProjectsService.stop.path]: projectChange(
+    "takeover",
+    'stopped, so that "tsctl up" can take the project over',
+  ),
+  [ComposeProjectsService.restore.path]: projectChange(
+    "takeover-undo",
+    "started again, because the takeover was undone",
+  ),
 };
 
 /** A toolbox is recorded as an exec in its target. */
@@ -107,7 +113,8 @@ function taskCheck<Request>(taskOf: (request: Request, read: StoreReader) => str
   return {
     when: "before",
     repeats: true,
-    describe: (request, read) => taskAccess(read, taskOf(request, read), "check", "connection checked from"),
+    describe: (request, read) =>
+      taskAccess(read, taskOf(request, read), "check", "a network check (tsctl net check) was started in"),
   };
 }
 
@@ -128,7 +135,7 @@ function projectChange(action: string, words: string): RecordedCall<ChangeProjec
     when: "after",
     describe({ project, nodeId }, read) {
       const name = hostOf(read, nodeId);
-      const message = `the containers of Compose's project ${project} on ${name} were ${words}`;
+      const message = `the "docker compose" containers of project "${project}" on ${name} were ${words}`;
       return { type: "node", id: nodeId, action, attributes: { name }, message, nodeId };
     },
   };

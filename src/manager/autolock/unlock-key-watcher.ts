@@ -80,7 +80,11 @@ export class UnlockKeyWatcher {
       const wanted = unlockKeyOf(this.#cluster());
       try {
         await this.#keys.reseal(wanted?.key, wanted?.lamportTime ?? this.#keys.version);
-        this.#log(wanted ? "Raft log keys encrypted with the unlock key" : "Raft log keys need no unlock key");
+        this.#log(
+          wanted
+            ? "autolock is on: this manager needs the current unlock key after a restart"
+            : "autolock is off: this manager needs no unlock key after a restart",
+        );
       } catch (error) {
         this.#log(
           `cannot re-encrypt the Raft log keys: ${(error as Error).message}; the change of autolock or of the unlock key is not yet in effect on this manager, so keep the previous unlock key, if any; retrying in ${RETRY_MS} ms`,

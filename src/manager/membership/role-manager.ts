@@ -113,7 +113,8 @@ export class RoleManager implements Reconciler {
 
   #logOnce(lines: readonly string[]): void {
     const text = lines.join("; ");
-    if (text !== this.#lastLogged && text !== "") this.#options.log(`role manager: ${text}`);
+    if (text !== this.#lastLogged && text !== "")
+      this.#options.log(`cannot finish a promotion or demotion yet, and the leader keeps trying: ${text}`);
     this.#lastLogged = text;
   }
 }

@@ -21,5 +21,5 @@ export async function whyNotRecording(connection: Connection): Promise<string | 
   const leader = managers.find(({ managerStatus }) => managerStatus?.leader);
   if (!leader?.description || hasFeature(leader.description, "history")) return undefined;
   const runs = isDockerNode(leader.description) ? "Docker" : "an earlier release of tswarm";
-  return `the leader, ${nodeName(leader)}, runs ${runs} and records no history; events are missing for the time in which that node is the leader`;
+  return `the latest events may be missing, because the leader, ${nodeName(leader)}, runs ${runs}, which records no events`;
 }

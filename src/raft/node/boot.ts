@@ -142,7 +142,8 @@ async function forceNewCluster<Local>(
   const batch = forcedAppend({ id, nodeId, address }, foundation, after, found.hardState);
   await storage.append(batch);
   const from = batch.entries[0]?.Index ?? Number.POSITIVE_INFINITY;
-  const changes = batch.entries.length > 0 ? `: ${batch.entries.length} membership changes from entry ${from} on` : "";
+  const changes =
+    batch.entries.length > 0 ? `; the change of members is recorded in the Raft log from entry ${from} on` : "";
   log(`raft: forced a new cluster with this manager as its only member${changes}`);
   return {
     hardState: batch.hardState,

@@ -192,8 +192,8 @@ test("only missing layers travel, they get three copies, and lost ones are made 
     [
       `image tswarm.internal/app:1@${one.digest.slice(0, 19)} was pushed`,
       `image tswarm.internal/app:2@${two.digest.slice(0, 19)} was pushed`,
-      "the cluster's images are now kept on host1, host2, host3",
-      "the cluster's images are now kept on host1, host2, host4",
+      "the images that were sent to the cluster are now stored on host1, host2, host3",
+      "the images that were sent to the cluster are now stored on host1, host2, host4",
     ],
   );
 

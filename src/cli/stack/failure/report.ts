@@ -18,6 +18,7 @@ const MAX_NAMED_SERVICES = 20;
 
 type Predicate = readonly [ofOne: string, ofSeveral: string];
 const DOWN: Predicate = ["is down (no running task)", "are down (no running task)"];
+const STOPPED: Predicate = ['is still stopped by "tsctl stop"', 'are still stopped by "tsctl stop"'];
 
 export interface FailedDeployment {
   readonly deployment: Deployment;
@@ -28,8 +29,10 @@ export interface FailedDeployment {
   readonly hasTask: boolean;
   /** Whether the user expects a rollback after a failure. */
   readonly expectsUndo: boolean;
-  /** The services that have rolled back by their own update policy. */
-  readonly rolledBack: readonly string[];
+  /** The services that still store the settings of this deployment. */
+  readonly withNewSettings: readonly string[];
+  /** The services that the user has stopped. */
+  readonly stopped: readonly string[];
   /** What else the user has to know of the outcome. */
   readonly notes: readonly string[];
 }
@@ -145,11 +148,16 @@ function stateLines(failed: FailedDeployment): readonly string[] {
   const changed = changedServices(deployment);
   if (restores && entries.length > 0) return rollbackLines(entries, deployment);
   const isAnyGone = changed.some((name) => !removed.includes(name) && !entries.some(({ service }) => service === name));
-  const all = isAnyGone ? "All remaining services" : "All services";
+  const stopped = entries.filter(({ service }) => failed.stopped.includes(service));
+  const started = entries.filter((entry) => !stopped.includes(entry));
+  const ofStopped = stopped.length > 0 ? [servicesLine(stopped, STOPPED)] : [];
+  if (stopped.length > 0 && started.length === 0) return ofStopped;
+  const all = isAnyGone ? "All remaining services" : stopped.length > 0 ? "All other services" : "All services";
   const left = isFullyUndone(deployment) ? undefined : { release, service: cause.failure.service, changed };
-  const undone = [...failed.rolledBack, ...undoChanges.map(({ name }) => name)];
-  const altered = entries.filter(({ service }) => changed.includes(service) && !undone.includes(service));
-  const lines = runningLines(entries, left, (version) => {
+  const altered = entries.filter(
+    ({ service }) => changed.includes(service) && failed.withNewSettings.includes(service),
+  );
+  const lines = runningLines(started, left, (version) => {
     if (!wayBack(failed)?.isRunning || altered.length === 0) return [`${all} run ${version}.`];
     const next = `so a task that restarts will run the failed ${release ? `release ${release}` : "version"}`;
     return [
@@ -158,7 +166,11 @@ function stateLines(failed: FailedDeployment): readonly string[] {
     ];
   });
   const isRemovalUntold = hasUndoFailedMidway(deployment) && removed.length > 0;
-  return isRemovalUntold ? [...lines, `The rollback has removed the new ${servicesText(removed)}.`] : lines;
+  return [
+    ...ofStopped,
+    ...lines,
+    ...(isRemovalUntold ? [`The rollback has removed the new ${servicesText(removed)}.`] : []),
+  ];
 }
 
 /** Explains why the way back passes over releases that services run. */
@@ -294,7 +306,8 @@ function hintsOf(failed: FailedDeployment): DetailedError["hints"] {
   const { stack, failure, undoFailure } = deployment;
   const back = wayBack(failed);
   const anyway = undoFailure && !hasUndoFailedMidway(deployment) ? " anyway" : "";
-  const isAnyDown = releases?.running?.entries.some(({ isDown }) => isDown) === true;
+  const isAnyDown =
+    releases?.running?.entries.some(({ service, isDown }) => isDown && !failed.stopped.includes(service)) === true;
   const hints: (Hint | false)[] = [
     hasTask && cause.log.length > 0 && ["To see the whole log", `tsctl service logs ${cause.task!.id}`],
     failure!.isOld && ["To try it again", `tsctl service update --force ${failure!.service}`],

@@ -95,7 +95,7 @@ export function skippedStepsWarnings(
     const sharing = left.filter((one) => sharesCode(inFile, one) || ranOneBuild(inFile, one));
     const owner = hasNewCode && sharing.find((one) => imageOf(deployedImage(one)) !== image);
     if (!owner) return [];
-    return `service ${wanted.name} gets a new image that ${owner.name} uses too, but the pre_start steps of ${owner.name} (such as migrations) have not run with that image; to run those steps first, run "tsctl up ${owner.name} ${wanted.name}"`;
+    return `service ${wanted.name} gets new code, but the migrations for that code may not have run; ${wanted.name} shares its image with ${owner.name}, whose pre_start steps run only when ${owner.name} is deployed; to deploy both, run "tsctl up ${owner.name} ${wanted.name}"`;
   });
 }
 

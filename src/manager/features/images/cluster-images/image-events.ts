@@ -11,7 +11,7 @@ const TYPE = "cluster-image";
 export function imageEvents({ action, object }: RecordChange, read: StoreReader): NewEvent | undefined {
   if (object.kind === HOLDERS.kind) {
     const nodes = HOLDERS.of(object).nodeIds.map((id) => nodeNameOf(read, id));
-    const message = `the cluster's images are now kept on ${nodes.sort().join(", ")}`;
+    const message = `the images that were sent to the cluster are now stored on ${nodes.sort().join(", ")}`;
     return { type: TYPE, id: "holders", action: "update", attributes: { nodes: nodes.join() }, message };
   }
   if (object.kind !== NAMES.kind) return undefined;

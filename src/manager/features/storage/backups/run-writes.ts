@@ -37,7 +37,7 @@ export function writePlanned(tx: Transaction, runs: readonly BackupRun[], random
     if (run.volume === "" && isBegunAgain) noteStateRestored(tx);
     const users = stops[at];
     for (const { id } of users ?? [])
-      restartElsewhere(tx, id, `its volume ${run.volume} is being backed up`, random, nowMs);
+      restartElsewhere(tx, id, `it must stop briefly for a backup of its volume "${run.volume}"`, random, nowMs);
     const serviceIds = [...new Set(users?.map(({ serviceId }) => serviceId))];
     const stoppedTaskIds = users?.slice(0, MAX_STOPPED_IDS).map(({ id }) => id) ?? [];
     writeRun(tx, users ? { ...run, serviceIds, stoppedTaskIds, hasStoppedTasks: users.length > 0 } : run);
