@@ -220,7 +220,7 @@ withDocker(
     const both = { db: { image }, web: { image, depends_on: ["db"] } };
     await deploy(both);
     await run(`up -f ${file} -p shop --resolve-image never --verify 0s`);
-    await docker.fails(`${await deploy({ web: { image } })} --prune`, /the stack was created with "tsctl up"/);
+    await docker.docker("service rm shop_db");
     await run("service scale -d shop_web=2");
     for (const line of ["why", "why shop"])
       t.regex(
@@ -238,3 +238,27 @@ withDocker(
     t.notRegex(await run("why shop"), /is missing/);
   },
 );
+
+withDocker("docker's prune removes no service of a project, but its stack rm does", async (t) => {
+  const { cluster, docker, deploy, service } = await start(t, 1);
+  await deploy({ web: { image }, db: { image } });
+  const file = join(cluster.dir, "compose.yaml");
+  const up = await execute([
+    "-s",
+    cluster.socket,
+    "up",
+    "-f",
+    file,
+    "-p",
+    "shop",
+    "--resolve-image=never",
+    "--no-wait",
+  ]);
+  t.is(up.status, 0, up.stderr);
+  for (const services of [{ web: { image } }, { renamed: { image } }]) {
+    await docker.fails(`${await deploy(services)} --prune`, /the stack was created with "tsctl up"/);
+    t.deepEqual(["web", "db", "renamed"].filter(service), ["web", "db"]);
+  }
+  await docker.docker("stack rm shop");
+  t.deepEqual(["web", "db"].filter(service), []);
+});

@@ -34,6 +34,11 @@ export function noteSecretList(call: ApiCall, filters: Filters): void {
   if (call.connection && isDockerCli(call)) listedStacks.set(call.connection, filters.labels()[STACK_LABEL]);
 }
 
+/** Whether this run of docker has listed the secrets of the stack, as `docker stack rm` does. */
+export function hasListedSecrets({ connection }: ApiCall, stack: string): boolean {
+  return connection !== undefined && listedStacks.get(connection) === stack;
+}
+
 /**
  * Refuses the list of configs with which `docker stack rm` ends its preparation. The API has no call that removes a
  * stack, and docker would miss the services that only the nodes have. No other command of docker lists the secrets of a

@@ -26,6 +26,7 @@ import { filtersOf } from "../filters.js";
 import { findService, getService, serviceWithDefaults } from "../find.js";
 import type { Handlers } from "../handlers.js";
 import { holdOptions } from "../held-services.js";
+import { noteServiceList, refuseProjectPrune } from "../project-prunes.js";
 import { booleanOf, versionOf } from "../query.js";
 import { listCache, listJson } from "../response-cache.js";
 import { sentService } from "../sent-service.js";
@@ -68,6 +69,7 @@ const shownServices = new ConversionCache(ControlService.listServices, (bytes, v
 export const serviceHandlers: Handlers = {
   "GET /services": async (cluster, call) => {
     const filters = filtersOf(call, Object.keys(SERVICE_FILTERS));
+    noteServiceList(call, filters);
     const wantsStatus = booleanOf(call, "status");
     const connection = cluster.manager();
     const request = servicesRequest({
@@ -138,7 +140,9 @@ export const serviceHandlers: Handlers = {
 
   "DELETE /services/{id}": async (cluster, call) => {
     const connection = cluster.manager();
-    await removeUnwarned(connection, await findService(connection, call.params.id!));
+    const service = await findService(connection, call.params.id!);
+    refuseProjectPrune(call, service);
+    await removeUnwarned(connection, service);
     return { status: 200 };
   },
 };
