@@ -67,6 +67,10 @@ const PLAIN_WORDS: readonly (readonly [RegExp, string])[] = [
     "the command was interrupted, because the cluster's leader has changed; if the command changes something, check whether the change was made before you run the command again",
   ],
   [
+    /ContainerSpec: Minimum memory limit allowed is 6MB/g,
+    "the memory limit is below the minimum of 6MB; a number without a unit means bytes, so write a size such as 512M",
+  ],
+  [
     /(?:ContainerSpec: )?(sysctl "[^"]+" is not in a separate kernel namespace)/g,
     "$1, so a container cannot set it; remove the sysctl from the service, and set it on the hosts",
   ],

@@ -57,7 +57,10 @@ test("a task is named by its id or a part of it, by slot, as in logs, by node, o
     stderr: "tsctl: service web has 2 running tasks; specify one of web.1, web.2\n",
   });
   peer.tasks = () => [];
-  t.is((await tsctl(peer, "exec", "web", "ls")).stderr, "tsctl: service web has no running task\n");
+  t.is(
+    (await tsctl(peer, "exec", "web", "ls")).stderr,
+    "tsctl: service web has no running task\n  To see why:  tsctl why web\n",
+  );
 });
 
 test("exec allocates a TTY when stdin and stdout are terminals, and decides whether to forward input", (t) => {

@@ -60,6 +60,8 @@ const wrongUsage: readonly (readonly [readonly string[], RegExp])[] = [
   [["node", "promote"], /missing required argument 'node'/],
   [["service", "scale", "web"], /"web" is not SERVICE=REPLICAS/],
   [["service", "update", "web"], /nothing to update/],
+  [["service", "create", "-v", "data:/data", "--image", "web"], /-v: a service takes --mount instead/],
+  [["service", "update", "web", "--no-wait"], /--no-wait: .* use --detach/],
   [["service", "update", "web", "--rollback", "--force"], /--rollback cannot be combined with other changes/],
   [["service", "update", "web", "--publish-rm", "443"], /--publish-rm: the service does not publish 443\/tcp/],
   [

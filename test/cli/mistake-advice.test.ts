@@ -55,6 +55,14 @@ test("an ID that is not found is explained, also after the name of a service", a
   }
 });
 
+test("a memory limit that is too small gets the unit explained", async (t) => {
+  const shown = await withMistakeAdvice(
+    "service db: ContainerSpec: Minimum memory limit allowed is 6MB",
+    async () => [],
+  );
+  t.regex(shown, /^service db: the memory limit is below the minimum of 6MB; a number without a unit means bytes/);
+});
+
 const FORMS: Readonly<Record<string, string>> = {
   "volume move data host2": 'if host2 is the node, run "tsctl volume move data --to host2"',
   "volume move -d data host2 -q": 'if host2 is the node, run "tsctl volume move -d data --to host2 -q"',

@@ -272,6 +272,11 @@ const updateRefusals: readonly (readonly [string, Record<string, unknown>, RegEx
     { publishRm: ["81"] },
     /^--publish-rm: the service does not publish 81\/tcp: it publishes \*:8080->80\/tcp/,
   ],
+  [
+    "the published port alone",
+    { publishRm: ["8080"] },
+    /8080 is a published port; .* write --publish-rm 8080:80\/tcp$/,
+  ],
   ["port taken by itself", { publishAdd: ["8080:81"] }, /^--publish-add: port 8080\/tcp is published twice/],
   ["no such label", { labelRm: ["x"] }, /^--label-rm: the service has no label x/],
   ["no such variable", { envRm: ["X"] }, /^--env-rm: the service has no environment variable X/],

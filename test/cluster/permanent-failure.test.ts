@@ -9,14 +9,22 @@ const CREATE = ["service", "create", "--verify", "1m", "--timeout", "1m"];
 const QUICK = ["--restart-delay", "50ms"];
 
 const rows: readonly (readonly [string, readonly string[], RegExp])[] = [
-  ["once", ["--restart-condition", "none", "--", "false"], /is not restarted: its restart condition is none\n$/],
+  [
+    "once",
+    ["--restart-condition", "none", "--", "false"],
+    /is not restarted, because its restart condition is none; .*"tsctl why once"\n$/,
+  ],
   [
     "done",
     ["--restart-condition", "on-failure", "--", "true"],
     /has completed and is not restarted; use mode replicated-job .*\n$/,
   ],
-  ["gone", ["--restart-delay", "100ms", "--", "no-such-program"], /rejected 3 times: .*no-such-program/],
-  ["crash", [...QUICK, "--", "false"], /service crash failed to start: task crash\.1 failed \d+ times: .*exit \(1\)/],
+  [
+    "gone",
+    ["--restart-delay", "100ms", "--", "no-such-program"],
+    /rejected 3 times; the last error was: .*no-such-program/,
+  ],
+  ["crash", [...QUICK, "--", "false"], /service crash failed to start; task crash\.1 failed \d+ times; .*exit \(1\)/],
   ["ends", [...QUICK, "--", "true"], /task ends\.1 exited \d+ times with status 0; .*mode replicated-job/],
   [
     "retried",
@@ -26,7 +34,7 @@ const rows: readonly (readonly [string, readonly string[], RegExp])[] = [
   [
     "tries",
     ["--restart-max-attempts", "2", "--restart-delay", "10ms", "--", "false"],
-    /its 2 restart attempts.* are used up\n$/,
+    /its 2 restart attempts.* are used up; .*"tsctl why tries"\n$/,
   ],
   [
     "job",

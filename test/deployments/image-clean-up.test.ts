@@ -206,5 +206,5 @@ test.serial("a container that can never start ends the wait with its error", (t)
   const words = ["--name", "broken", "--restart-delay", "100ms", "--entrypoint", "/missing", "--timeout", "2m"];
   const { status, stderr } = cluster.outcome(["service", "create", ...words, "--image", registry.image("app:last")]);
   t.is(status, 1);
-  t.regex(oneLine(stderr), /service broken failed to start: task broken\.1 failed \d times: .*\/missing.*no such file/);
+  t.regex(oneLine(stderr), /service broken failed to start; task broken\.1 failed \d times; .*\/missing.*no such file/);
 });

@@ -111,3 +111,9 @@ test("an error in .env names the line, and nothing of its value", (t) => {
   t.throws(read("A=1\npass word=s3cret"), { message: ".env:2: the line is not NAME=VALUE" });
   t.throws(read("A=s3cret${"), { message: /^\.env:1: A has an unclosed variable reference/ });
 });
+
+test("a dollar sign in a password gets the advice to double it", (t) => {
+  t.deepEqual(loadKeys("command: [pa$word]").warnings, [
+    "these variables are not set and default to an empty string: word; if $word is part of a text, such as a password, write $$word in the Compose file",
+  ]);
+});

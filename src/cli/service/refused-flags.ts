@@ -13,6 +13,14 @@ const REASONS: Readonly<Record<string, string>> = {
   "--isolation": "only supported for Windows containers",
 };
 
+const MOUNT = "a service takes --mount instead, as in --mount source=VOLUME,target=/PATH";
+/** Flags of `docker run` and of `tsctl up` that people try with a service. */
+const OF_OTHER_COMMANDS: Readonly<Record<string, string>> = {
+  "-v": MOUNT,
+  "--volume": MOUNT,
+  "--no-wait": "to exit without waiting for the service, use --detach",
+};
+
 /** The flags that tsctl has only for containers, each with the reason why a process does not need it. */
 export const CONTAINERS_ONLY: Readonly<Record<string, string>> = {
   "--args": "specify a process's command after the flags, such as -- node server.js",
@@ -48,7 +56,7 @@ export const CONTAINERS_ONLY: Readonly<Record<string, string>> = {
  */
 export function whyRefused(option: string): string | undefined {
   const flag = option.split("=", 1)[0]!;
-  return Object.hasOwn(REASONS, flag) ? REASONS[flag] : undefined;
+  return [REASONS, OF_OTHER_COMMANDS].find((reasons) => Object.hasOwn(reasons, flag))?.[flag];
 }
 
 /** The Docker flags that tsctl does not have, for the test that compares tsctl's flags with Docker's. */

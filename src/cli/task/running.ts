@@ -2,6 +2,7 @@
 import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { runsWithTraffic } from "../../model/readiness/readiness.js";
+import { tsctl } from "../../model/text/shell-quote.js";
 import type { Connection } from "../../operations/connection.js";
 import {
   byName,
@@ -86,7 +87,8 @@ export async function runningTasksOf(connection: Connection, name: string): Prom
 async function onlyTaskOf(connection: Connection, name: string): Promise<Task | undefined> {
   const running = await runningTasksOf(connection, name);
   if (!running || running.length === 1) return running?.[0];
-  if (running.length === 0) throw new CommandError(`service ${name} has no running task`);
+  if (running.length === 0)
+    throw new CommandError(`service ${name} has no running task; to see why, run "${tsctl("why", name)}"`);
   const names = running.map(taskName).sort(byName);
   const more = names.length > MAX_NAMED ? ` and ${names.length - MAX_NAMED} more` : "";
   throw new CommandError(

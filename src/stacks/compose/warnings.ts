@@ -34,13 +34,19 @@ export class ComposeWarnings {
     return [
       ...(unset.length === 0
         ? []
-        : [`these variables are not set and default to an empty string: ${shortList(unset)}`]),
+        : [`these variables are not set and default to an empty string: ${shortList(unset)}${dollarAdvice(unset)}`]),
       ...(ignored.length === 0
         ? []
         : [`these keys of the Compose file have no effect in a cluster: ${ignored.join(", ")}`]),
       ...this.#lines,
     ];
   }
+}
+
+/** Variables are named in capitals, so another name is more likely the rest of a text such as pa$word. */
+function dollarAdvice(unset: readonly string[]): string {
+  const name = unset.find((one) => /[a-z]/.test(one));
+  return name ? `; if $${name} is part of a text, such as a password, write $$${name} in the Compose file` : "";
 }
 
 /** How many names a warning lists, so that it stays short for a large stack. */

@@ -44,7 +44,7 @@ export function shownFailure(message: string): string {
 export function shownStartFailure(message: string): string {
   return message
     .replace(/^(service \S+ failed to start): /, "$1; ")
-    .replace(/\b(task (\S+) failed \d+ times): (?:\2: )?/, "$1; the last error was: ")
+    .replace(/\b(task (\S+) (?:failed|was rejected) \d+ times): (?:\2: )?/, "$1; the last error was: ")
     .replace(
       /\b(task \S+) ended \((?:task: )?(.*)\) and is not restarted: /,
       (_, task: string, error: string) => `${task} ${endText(error)}; the task is not restarted, because `,

@@ -14,6 +14,7 @@ import { durationMs, parseDuration } from "../../values/duration.js";
 import { nextRunText } from "../schedule-text.js";
 import { progressDisplay, silentDisplay } from "./display.js";
 import { FailedUpdate } from "./failed-update.js";
+import { shownStartFailure } from "./failure-text.js";
 
 const DEFAULT_VERIFY = "1s";
 const NO_EFFECT = "the change is stored, but has no effect yet";
@@ -105,8 +106,10 @@ export async function waitForService(
     else if (progress.warning) terminal.writeError(`${visible(progress.warning)}\n`);
     return ExitCode.success;
   } catch (error) {
-    if (!interrupt.signal.aborted)
-      throw (error instanceof ClientError && (await update.explain(connection, nodeOf, terminal.now))) || error;
+    if (!interrupt.signal.aborted) {
+      if (!(error instanceof ClientError)) throw error;
+      throw (await update.explain(connection, nodeOf, terminal.now)) || withStartAdvice(error, awaited.name);
+    }
     terminal.writeError(
       `stopped waiting for service ${awaited.name}: the operation continues in the background, see "tsctl service ps ${awaited.name}"\n`,
     );
@@ -114,4 +117,11 @@ export async function waitForService(
   } finally {
     restore();
   }
+}
+
+/** Gives the facts about a task that keeps failing a line each. Only the layout depends on their words. */
+function withStartAdvice(error: ClientError, service: string): ClientError {
+  if (error.message.startsWith(`service ${service} failed to start: task `))
+    error.message = `${shownStartFailure(error.message)}; to see what is wrong, run "tsctl why ${service}"`;
+  return error;
 }

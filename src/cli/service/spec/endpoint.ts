@@ -45,6 +45,16 @@ export function editEndpoint(
           .flatMap((range) => formatRange(range))
           .join(", ") || "no ports"
       }`;
+      // As with docker, a single number is the port of the container.
+      const meant = selector.publishedPort
+        ? undefined
+        : [...kept].find((port) => port.publishedPort === selector.targetPort && port.protocol === selector.protocol);
+      if (meant) {
+        const both = `${meant.publishedPort}:${meant.targetPort}/${protocolName(meant.protocol)}`;
+        throw new UsageError(
+          `--publish-rm: a single number means the container's port, but ${meant.publishedPort} is a published port; to remove that port, write --publish-rm ${both}`,
+        );
+      }
       throw new UsageError(
         `--publish-rm: the service does not publish ${selector.publishedPort ? `${selector.publishedPort}:` : ""}${selector.targetPort}/${protocolName(selector.protocol)}: ${has}`,
       );
