@@ -26,7 +26,7 @@ export const FOUR_FAULTS = {
     cause: /nothing listens on port 80\/tcp .* published port 8081[.;] ?[Tt]he tasks listen on 3000\/tcp/,
   },
   tunnel: { subject: "host2", cause: /host2 cannot be reached from host1 by UDP 4789/ },
-  volume: { subject: "host3", cause: /service db waits for its volume db-data/ },
+  volume: { subject: "host3", cause: /[Ss]ervice db waits for its volume db-data/ },
 } as const;
 
 /**

@@ -37,7 +37,7 @@ test.serial("tsctl why names the cause of each fault, and its commands help", as
     t.regex(worker, /Next step(?: for the .*)?: tsctl service logs --tail 50 worker$/);
     t.regex(why("worker.1"), /^Task worker\.1: .* exits with status 3/);
     t.regex(why("db"), /waits for its volume db-data on node host3, which is down.* systemctl status tswarmd$/);
-    t.regex(why("host3"), /^Node host3: down\. .*service db waits for its volume db-data/);
+    t.regex(why("host3"), /^Node host3: down\. .*Service db waits for its volume db-data/);
     t.regex(
       why("host2"),
       /host2 cannot be reached from host1 by UDP 4789.* --dport 4789 -j DROP.* Next step(?: for the .*)?: ssh \S+ .*ACCEPT'$/,
