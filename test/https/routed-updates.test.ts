@@ -129,7 +129,7 @@ test.serial("the rollback at the deadline keeps the address of a port and the ac
   t.is(status, 1);
   t.regex(
     oneLine(stderr),
-    /rollback completed; access stays restricted by the update's labels tswarm.http.allow, tswarm.publish-on$/m,
+    /service db failed and was rolled back;.* access stays restricted by the update's labels tswarm.http.allow, tswarm.publish-on; to see /,
   );
   t.regex(await bed().curl(...bed().via("host1"), "http://db.test:5432/"), /^curl: \(7\)/);
   t.regex(await bed().curl(...bed().via("host1"), "--include", "http://db.test/"), /^HTTP\/1.1 403/);

@@ -22,21 +22,21 @@ test("hosts of an earlier release count as unchecked, and notifications need new
     const add = "notify add phone --url-secret url --no-test";
     const silence = "silence add --node host2 --for 1h --reason upgrade";
 
-    t.regex(tsctl("why"), /^0: Nothing is known to be wrong .* host1, host2: an earlier release/);
-    t.regex(tsctl("top"), /^1: .* missing from host1, host2: an earlier release/);
+    t.regex(tsctl("why"), /^0: Nothing is known to be wrong .* host1, host2: the node runs an older tswarm/);
+    t.regex(tsctl("top"), /^1: .* missing from host1, host2: the node runs an older tswarm/);
     t.regex(tsctl(add), /^1: .* upgrade all managers first/);
     t.regex(tsctl(`${add} --errors-only`), /^1: .*--errors-only is not possible .* upgrade all managers first/);
     t.regex(tsctl(silence), /^1: .* upgrade all managers first/);
 
     await upgrade("host1");
-    t.regex(tsctl("why"), /^0: .* hosts:? host2: an earlier release/);
-    t.regex(tsctl("top"), /^0: .* missing from host2: an earlier release/);
+    t.regex(tsctl("why"), /^0: .* hosts:? host2: the node runs an older tswarm/);
+    t.regex(tsctl("top"), /^0: .* missing from host2: the node runs an older tswarm/);
     t.regex(tsctl(add), /^0: phone/);
     t.regex(tsctl(silence), /^0: .* node host2 is silenced until/);
     t.regex(tsctl("node promote host2"), /^1: .*notification/);
 
     await upgrade("host2");
-    t.notRegex(tsctl("why"), /earlier release/);
+    t.notRegex(tsctl("why"), /earlier release|older tswarm/);
     t.regex(tsctl("node promote host2"), /^0: /);
   });
 });

@@ -23,7 +23,7 @@ const FAULTS: readonly Fault[] = [
   wrongClock(
     "a clock that is far behind",
     -300_000,
-    /^node vm: .* 3 days behind host1: .* certificates may be refused/,
+    /^node vm: .* 3 days behind host1; .* certificates may be refused/,
   ),
   {
     name: "a paused machine",
