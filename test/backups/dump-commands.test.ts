@@ -12,6 +12,7 @@ import { witnessImage } from "../../scripts/database/witness.js";
 import { Cluster } from "../../scripts/fabric/cluster.js";
 import { procText } from "../../scripts/fabric/host-processes.js";
 import { BUILD } from "../../scripts/fabric/programs.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { STEADY_LEADER } from "../cluster/with-cluster.js";
 
 const HOST = "host1";
@@ -141,7 +142,8 @@ test.serial("a failure at the start of a pipeline fails the dump, and all of its
   const output = '…; a line .{200,}; first line; pg_dump: error: .* role "wronguser" does not exist';
   const error = new RegExp(`exited with status 1: ${output}`);
   t.is(status, 1);
-  t.regex(stderr, error);
+  // PostgreSQL puts two spaces after "FATAL:", and oneLine would take the rest for a command.
+  t.regex(oneLine(stderr.replace("FATAL:  ", "FATAL: ")), error);
   t.regex(tsctl("why").replace(/\s+/g, " "), new RegExp(`exited with status 1\\. .*Output: ${output}`));
   t.regex(tsctl("events --since 1h --until 0s --filter event=backup"), error);
   setDump(`${DUMP} | gzip`);

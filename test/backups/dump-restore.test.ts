@@ -143,7 +143,7 @@ for (const [title, load, error] of [
     await setLoad(load());
     const { status, stderr } = await outcome("backup restore data --force");
     t.is(status, 1, stderr);
-    t.regex(stderr, error);
+    t.regex(oneLine(stderr), error);
     await untilNothingIsLeft();
     t.deepEqual([servers(), read("host3", "data")], [before, "live\n"]);
     t.notRegex(await tsctl("events --since 1h --until 0s"), /its output ends with/);

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import test from "ava";
 import { until } from "../../scripts/fabric/poll.js";
 import { BUILD } from "../../scripts/fabric/programs.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { STEADY_LEADER, withCluster } from "../cluster/with-cluster.js";
 
 const TSCTL = [process.execPath, join(BUILD, "src/cli/tsctl.cjs")];
@@ -21,7 +22,7 @@ test("files are listed and fetched, by those who may, and a failure leaves nothi
     const refuses = (line: string, status: number, message: RegExp) => {
       const outcome = cluster.outcome(line.split(" "));
       t.is(outcome.status, status, line);
-      t.regex(outcome.stderr, message);
+      t.regex(oneLine(outcome.stderr), message);
     };
     const out = at("out");
     const nas = at("nas");
@@ -43,7 +44,10 @@ test("files are listed and fetched, by those who may, and a failure leaves nothi
     refuses(`cluster client-certificate ls -o ${at("ls.pem")}`, 0, /warning: a certificate named "ls" was issued/);
     const inDirectory = ["env", "--chdir", cluster.directory, ...TSCTL, "-s", cluster.socket];
     const bare = cluster.run("host1", ["sh", "-c", '"$@" 2>&1', "sh", ...inDirectory, "backup", "status"]);
-    t.regex(bare, /warning: "status" is used as the name of a file.*"tsctl backup ls"\?\nBackup of host1 written/);
+    t.regex(
+      oneLine(bare),
+      /warning: "status" is used as the name of a file.*"tsctl backup ls"\?\nBackup of host1 written/,
+    );
     t.is(tsctl("backup files -q data"), "big\ndocs\nsum\n");
     const listed = tsctl("backup files data /docs/");
     t.regex(listed, /^-rwxr-xr-x +0:0 +4B .* docs\/note$/m);

@@ -6,6 +6,7 @@ import test from "ava";
 import { CommitRecord, DATABASE_CLIENT } from "../../scripts/database/commit-record.js";
 import { Postgres } from "../../scripts/database/postgres.js";
 import { witnessImage } from "../../scripts/database/witness.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { directoryVolumeName } from "../../src/model/volumes/volume-directories.js";
 import { running, STEADY_LEADER, tasks, withCluster } from "../cluster/with-cluster.js";
 
@@ -23,7 +24,7 @@ test("a database on a bind mount stays with its data, and is backed up and resto
     const refusal = async (line: string, ...more: string[]) => {
       const { status, stderr } = await attempt(line, ...more);
       t.not(status, 0, line);
-      return stderr;
+      return oneLine(stderr);
     };
     const [disk, key, repository] = ["srv", "key", "backups"].map((name) => join(cluster.directory, name)) as [
       string,

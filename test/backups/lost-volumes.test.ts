@@ -41,7 +41,7 @@ test("after a loss, the backups of the data are found and offered, and those of 
       const { status, stderr } = outcome("volume restore db --as unasked --force");
       t.is(status, 2, stderr);
       t.regex(
-        stderr,
+        oneLine(stderr),
         new RegExp(`dump +the newest\\n${good} .* the last before.*\\n.*\\n.*choose a backup with --backup`),
       );
     };
@@ -68,8 +68,8 @@ test("after a loss, the backups of the data are found and offered, and those of 
     await cluster.powerOff("host2");
     await cluster.until("host2 is down", () => /host2 +Down/i.test(tsctl("node ls")));
     const advice = /"tsctl backup restore db --as db-dump"/;
-    t.regex(outcome("node rm --force host2").stderr, advice);
-    t.regex(outcome("volume release db").stderr, advice);
+    t.regex(oneLine(outcome("node rm --force host2").stderr), advice);
+    t.regex(oneLine(outcome("volume release db").stderr), advice);
     t.regex(outcome("service update db --constraint-rm node.hostname==host2").stderr, /volume db starts empty, but/);
     await untilRows(0);
     tsctl("service update db --label-add", "tswarm.backup.schedule=@every 2s");

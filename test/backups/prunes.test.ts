@@ -9,6 +9,7 @@ import { makeImage } from "../../scripts/fabric/image.js";
 import { until } from "../../scripts/fabric/poll.js";
 import { DAEMON } from "../../scripts/fabric/programs.js";
 import { localSockets } from "../../src/model/nodes/local-sockets.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { pruneAll, pruneVolumesInLoop } from "../agent/volumes/prune.js";
 import { running, STEADY_LEADER, withCluster } from "../cluster/with-cluster.js";
 
@@ -86,7 +87,7 @@ test("no prune deletes the volumes of a task that a backup has stopped, and up m
     const project = (verb: string) => {
       const { status, stderr } = cluster.outcome([verb, "-f", path("compose.yaml")]);
       t.is(status, 0, stderr);
-      return stderr.replace(/\s+/g, " ");
+      return oneLine(stderr).replace(/\s+/g, " ");
     };
     t.notRegex(project("up"), /starts empty|empty volume/);
     for (const at of [docker, dockerAt(localSockets(cluster.socketOf("host1")).docker)]) {

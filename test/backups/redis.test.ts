@@ -99,6 +99,6 @@ test.serial("the commands of the refusal bring back the keys of three members wi
   const refused = await outcome("backup restore db2 --force");
   t.is(refused.status, 1);
   t.log(refused.stderr);
-  for (const command of /"tsctl (.*)"/.exec(refused.stderr)![1]!.split(" && tsctl ")) await tsctl(command);
+  for (const command of /"tsctl (.*)"/.exec(oneLine(refused.stderr))![1]!.split(" && tsctl ")) await tsctl(command);
   await untilAll(KEYS);
 });

@@ -2,6 +2,7 @@
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { withCluster } from "../cluster/with-cluster.js";
 
 const STUBBORN = "trap '' TERM; [ -e /srv/rows ] || head -c 1M /dev/urandom >/srv/rows; while :; do sleep 1; done";
@@ -12,7 +13,7 @@ test("kills and damage are remembered, and a deleted repository is created again
     const said = (line: string, status: number): string => {
       const outcome = cluster.outcome(line.split(" "));
       t.is(outcome.status, status, outcome.stderr);
-      return outcome.stdout + outcome.stderr;
+      return outcome.stdout + oneLine(outcome.stderr);
     };
     const state = () => JSON.parse(tsctl("backup ls --format json")).at(-1).state as string;
     const key = join(cluster.directory, "key");

@@ -20,7 +20,7 @@ test("the warning's advice takes the data along, with a target and without one",
       writeFileSync(at("compose.json"), JSON.stringify({ services: { db }, volumes: { data: volume } }));
       const { status, stderr } = outcome(`stack ${verb} ${stack} -c ${at("compose.json")}`);
       t.is(status, 0, stderr);
-      return stderr.match(/(?<=warning: ).*/g) ?? [];
+      return oneLine(stderr).match(/(?<=warning: ).*/g) ?? [];
     };
     const untilData = (stack: string, maker: string) =>
       until(
@@ -50,7 +50,7 @@ test("the warning's advice takes the data along, with a target and without one",
     await untilData("market", "market");
     const [create = "", restore = ""] = /"tsctl (.*)"/.exec(warning)![1]!.split(" && tsctl ");
     tsctl(create);
-    t.regex(outcome(restore.replace(" --replace", "")).stderr, /market_data already exists.*--replace/);
+    t.regex(oneLine(outcome(restore.replace(" --replace", "")).stderr), /market_data already exists.*--replace/);
     t.regex(oneLine(outcome(restore).stderr), /replaces volume market_data.*\n.*nothing was changed, .* add --force/);
     tsctl(restore, "--force");
     await untilData("market", "shop");

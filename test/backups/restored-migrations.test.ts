@@ -65,7 +65,7 @@ test("a restore and a deployment name the command that migrates again, and a res
     );
     await untilFiles("job1 seed1 step1");
     for (const said of [up(2), up(2, " --dry-run")]) {
-      t.true(said.includes(`to migrate again after the restore, run "${command}"`), said);
+      t.true(oneLine(said).includes(`to migrate again, run "${command}"`), said);
       t.notRegex(said, /up to date/);
     }
     for (const one of commands) tsctl(one.replace("tsctl ", ""));

@@ -43,7 +43,10 @@ test("a new leader finishes a scheduled backup of two volumes, which restic open
     const [first] = running(cluster, "shop_db");
     tsctl("stack deploy shop --detach -c", composeFile(directory, "@every 5s"));
     await until("the task is told to stop", () => existsSync(join(directory, "stopping")), { limitMs: 120_000 });
-    t.regex(tsctl("events --since 1h --until 0s"), new RegExp(`${first!.id}.*is being backed up`));
+    t.regex(
+      tsctl("events --since 1h --until 0s"),
+      new RegExp(`${first!.id}.*it must stop briefly for a backup of its volume`),
+    );
     tsctl("stack deploy shop --detach -c", composeFile(directory, "off"));
 
     t.true(cluster.killManager(await cluster.untilLeader()));

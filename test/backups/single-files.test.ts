@@ -31,7 +31,7 @@ async function prepare(t: ExecutionContext, cluster: Cluster) {
     const { status, stdout, stderr } = await cluster.outcomeMeanwhile([...line.split(" "), ...more]);
     t.log(`${line}\n${stdout}${stderr}`);
     if (status !== 0) throw new Error(`tsctl ${line}: ${stdout}${stderr}`);
-    return (stdout + stderr).replace(/\s+/g, " ").trim();
+    return (stdout + oneLine(stderr)).replace(/\s+/g, " ").trim();
   };
   const pathOf = (name: string) => join(cluster.directory, name);
   const disk = pathOf("srv");
@@ -132,7 +132,7 @@ test.serial("a project's database is backed up on a schedule with its log, and f
 
     await sql("shop_app", "INSERT INTO rows VALUES (1)");
     t.regex(
-      oneLine(await tsctl("backup create", name)),
+      await tsctl("backup create", name),
       /side file \/app\.db-wal is not in the mount; the backup has the commits/,
     );
     await sql("shop_app", "INSERT INTO rows VALUES (2)");
@@ -180,7 +180,7 @@ test.serial("a database that is taken over, or sent to a volume, is backed up wi
     ] as const) {
       await sql(service, "INSERT INTO rows VALUES (1)");
       t.regex(
-        oneLine(await tsctl("backup create", name)),
+        await tsctl("backup create", name),
         /side file \/app\.db-wal is not in the mount; the backup has the commits/,
       );
       await sql(service, "INSERT INTO rows VALUES (2)");

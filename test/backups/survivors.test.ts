@@ -5,6 +5,7 @@ import { join } from "node:path";
 import test from "ava";
 import { DAEMON } from "../../scripts/fabric/programs.js";
 import type { WordedProblem } from "../../src/diagnosis/problem.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { running, withCluster } from "../cluster/with-cluster.js";
 import { temporaryDirectory } from "../temporary-directory.js";
 import { FRIEND, GuardedRoutes, STRANGER } from "./guarded-routes.js";
@@ -108,7 +109,10 @@ test("what the workers have that is newer than the backup runs on until a person
       [visit("host2", 8001), visit("host3", 8004), visit("host2", 8006)],
       ["3", fresh, running(cluster, "later")[0]!.id],
     );
-    t.regex(cluster.outcome(["recovery", "release", "db"]).stderr, /first run "tsctl volume pin rows --node host3"/);
+    t.regex(
+      oneLine(cluster.outcome(["recovery", "release", "db"]).stderr),
+      /first run "tsctl volume pin rows --node host3"/,
+    );
     t.regex(cluster.outcome(["node", "retire", "host3"]).stderr, /host3 has the newest copy of volume rows/);
     t.regex(
       cluster.outcome(["why", "fresh"]).stderr,

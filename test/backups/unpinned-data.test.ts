@@ -6,6 +6,7 @@ import { Postgres } from "../../scripts/database/postgres.js";
 import type { Cluster } from "../../scripts/fabric/cluster.js";
 import { makeImage } from "../../scripts/fabric/image.js";
 import { until } from "../../scripts/fabric/poll.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { running, STEADY_LEADER, tasks, withCluster } from "../cluster/with-cluster.js";
 
 const WAIT = { limitMs: 120_000, intervalMs: 500 };
@@ -143,7 +144,7 @@ async function bindMounts(t: ExecutionContext, cluster: Cluster): Promise<void> 
 async function tsctl(cluster: Cluster, line: string, ...more: readonly string[]): Promise<string> {
   const { status, stdout, stderr } = await cluster.outcomeMeanwhile([...line.split(" "), ...more]);
   if (status !== 0) throw new Error(`tsctl ${line}: ${stderr}`);
-  return stdout + stderr;
+  return stdout + oneLine(stderr);
 }
 
 function volumeNames(cluster: Cluster): Promise<string> {

@@ -3,6 +3,7 @@ import { mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { localSockets } from "../../src/model/nodes/local-sockets.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { DockerCliUser } from "../engine-api/docker-cli-user.js";
 import { withCluster } from "./with-cluster.js";
 
@@ -10,11 +11,11 @@ const WRITER = ["sh", "-c", "echo row >>/mnt/rows; exec sleep 1000000"];
 
 test("files that are left behind are named, whatever the program", async (t) => {
   await withCluster(t, "lv", { hosts: ["host1", "host2", "host3"] }, async (cluster) => {
-    /** @returns the standard error */
+    /** @returns the standard error, with each message on one line */
     const tsctl = (line: string, more: readonly string[] = [], expected = 0): string => {
       const { status, stderr } = cluster.outcome([...line.split(" "), ...more]);
       t.is(status, expected, `${line}: ${stderr}`);
-      return stderr;
+      return oneLine(stderr);
     };
     const problems = (target?: string): { kind: string; subject: { name: string }; cause: string }[] => {
       const answer = JSON.parse(cluster.outcome(["why", "--format", "json", ...(target ? [target] : [])]).stdout);
@@ -61,7 +62,7 @@ test("files that are left behind are named, whatever the program", async (t) => 
     deploy("shop", "old", "data");
     t.regex(
       deploy("shop", "new", "rows", "--prune --strict", 1),
-      /shop_new does not get the data of shop_old, .* shop_data/,
+      /shop_new does not get the data of shop_old; the data stays in volume shop_data/,
     );
     deploy("shop", "new", "rows");
     t.deepEqual(left("shop"), ["shop_data"]);

@@ -60,7 +60,7 @@ async function tsctl(t: ExecutionContext, wanted: number, line: string, ...more:
   const { status, stdout, stderr } = await cluster.outcomeMeanwhile([...line.split(" "), ...more]);
   if (!line.startsWith("exec")) t.log(`$ tsctl ${line}\n${stdout}${stderr}`);
   if (status !== wanted) throw new Error(`tsctl ${line} has ended with ${status}:\n${stdout}${stderr}`);
-  return (stdout + stderr).replace(/\s+/g, " ").trim();
+  return (stdout + oneLine(stderr)).replace(/\s+/g, " ").trim();
 }
 
 const inTask = (t: ExecutionContext, service: string, script: string): Promise<string> =>
@@ -138,7 +138,7 @@ test.serial("one command brings back a project with a database, a folder and a s
   await cluster.until("the database is back", () => nodesOf("shop_db").length + nodesOf("shop_web").length === 2);
   await sql(t, "INSERT INTO orders VALUES (26)");
   await inTask(t, "shop_web", "echo later >/uploads/b");
-  t.regex(oneLine(await tsctl(t, 1, "node retire --restore --yes host2")), /nothing was changed: host2 is not down/);
+  t.regex(await tsctl(t, 1, "node retire --restore --yes host2"), /nothing was changed: host2 is not down/);
 
   await cluster.stopDaemon("host2", "SIGKILL");
   await cluster.until("host2 is down", () => /host2 +Down/.test(cluster.control(["node", "ls"])));
@@ -201,7 +201,7 @@ test.serial("what has no backup stays down until its loss is accepted, and the c
   const words = ["node", "retire", "--restore", "--yes", "host3"];
   const advice = await tsctl(t, 1, words.join(" "));
   t.notRegex(advice, /--accept-loss (?:blog_posts|NAME)/);
-  await tsctl(t, 0, /tsctl (service update .*? blog_pages) /.exec(advice)![1]!);
+  await tsctl(t, 0, /"tsctl (service update .*? blog_pages)"/.exec(advice)![1]!);
 
   const interrupt = new AbortController();
   const ended = cluster.controlMeanwhile(words, "host1", interrupt.signal).catch(() => undefined);
@@ -224,7 +224,7 @@ test.serial("what has no backup stays down until its loss is accepted, and the c
   t.is(await inTask(t, "blog_search", "ls /index"), "");
 
   const accepted = await tsctl(t, 1, `${words.join(" ")} --accept-loss ${file}`);
-  t.regex(accepted, /host3 was removed, but not all.* tsctl up --allow-empty-volumes$/);
+  t.regex(accepted, /host3 was removed, but not all.* "tsctl up --allow-empty-volumes"$/);
   t.false(nodesOf("blog_admin").includes("host1"));
   t.regex(await tsctl(t, 1, upLine("blog")), /cluster's copy of \S*users\.txt .*--allow-empty-volumes/);
   await tsctl(t, 0, `${upLine("blog")} --allow-empty-volumes`);
