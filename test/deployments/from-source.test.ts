@@ -97,7 +97,7 @@ slowTest("a change sends one layer, and a rollback outlasts a deployment without
   t.regex(stderr, /sent 1 of 2 layers/);
   t.is(await versionOf("shop_web"), "v2");
   await bed.succeed("tsctl service rollback --verify 0s shop_web");
-  t.regex((await bed.succeed(DEPLOY)).stderr, /service web keeps its image[\s\S]*nothing to change/);
+  t.regex((await bed.succeed(DEPLOY)).stderr, /service web keeps its current image[\s\S]*nothing to change/);
   t.is(await versionOf("shop_web"), "v1");
 });
 

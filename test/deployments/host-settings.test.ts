@@ -74,7 +74,7 @@ test.serial("the runtime comes back after daemon.json was rewritten, and why say
 
 test.serial("doctor reports a host that an earlier release left routing, and its command ends that", async (t) => {
   onHost("iptables -P FORWARD ACCEPT");
-  const [, command] = /WARN +forwarding: .* Fix: run "(sysctl [^"]*)"/.exec(doctor()) ?? [];
+  const [, command] = /WARN +forwarding: .* Fix: to stop that, run "(sysctl [^"]*)"/.exec(doctor()) ?? [];
   onHost(command!);
   await cluster.until("the policy is DROP", () => onHost("iptables -S FORWARD").startsWith("-P FORWARD DROP"));
   await untilServed();

@@ -1,6 +1,7 @@
 /** Tests which image runs when clients name a tag of a company's registry, which only the engines trust, through certs.d. */
 import test from "ava";
 import { askEngine } from "../../scripts/fabric/engine-api.js";
+import { withOneLine } from "../one-line.js";
 import { apiSpec, ImageUser, QUICK, QUICK_DEPLOY } from "./image-user.js";
 import { release, useRegistryCluster } from "./registry-bed.js";
 
@@ -117,10 +118,13 @@ test.serial("a tag that the registry denies is refused before anything changes, 
   t.like(await user.create(apiSpec("other", registry.image("wbe:1"))), { status: 400 });
   await user.docker.fails(`service update -d --image ${typo} web`, /is not in its registry, and no node has it/);
   for (const command of ["update", "plan"]) {
-    t.like(cluster.outcome(["service", command, "--image", typo, "web"]), { status: 1, stderr: `tsctl: ${refusal}\n` });
+    t.like(withOneLine(cluster.outcome(["service", command, "--image", typo, "web"])), {
+      status: 1,
+      stderr: `tsctl: ${refusal}\n`,
+    });
   }
   const file = user.composeFile({ a: { image }, b: { image: typo } });
-  t.like(cluster.outcome(["stack", "deploy", "-c", file, "typo"]), {
+  t.like(withOneLine(cluster.outcome(["stack", "deploy", "-c", file, "typo"])), {
     status: 1,
     stderr: `tsctl: service b: ${refusal}\n`,
   });

@@ -156,7 +156,7 @@ kernelTest.serial(
       await untilLogged(cluster, "host2", /runs as a worker/);
       t.notRegex(
         logOf(cluster, "host2"),
-        /load balancer (nftables|is now)/,
+        /load balancer (nftables|setting is now)/,
         "a node that joins begins with the driver",
       );
       deploy(cluster, "--load-balancer-algorithm", "least-connections");

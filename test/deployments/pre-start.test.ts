@@ -4,7 +4,6 @@ import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
-import { oneLine } from "../../src/model/text/message-parts.js";
 import { release, useRegistryCluster } from "./registry-bed.js";
 
 const bed = useRegistryCluster(test, "ps", { hosts: ["host1", "host2"] });
@@ -69,7 +68,7 @@ test.serial("a stack's step reaches the service it depends on, and a second depl
   );
   const failed = cluster.outcome(["stack", "deploy", "-c", file, "site"]);
   t.is(failed.status, 1);
-  t.regex(oneLine(failed.stderr), /The log of site_web-pre-start.*\n.*404 Not Found/);
+  t.regex(failed.stderr, /The log of site_web-pre-start.*\n.*404 Not Found/);
   t.is(tasksOf("site_web"), "");
   t.regex(cluster.outcome(["stack", "diff", "-c", file, "site"]).stdout, /its pre-start step is retried/);
 

@@ -66,7 +66,7 @@ test.serial("a login is sent only when the nodes need it, and the user agrees", 
     oneLine(await run("up", 1)),
     /^tsctl: nothing was changed: host1 cannot pull \S+ without a login; add --with-registry-auth/,
   );
-  t.regex(await run("up", 1, "n"), /Send your login for \S+ to the cluster\? \[y\/N\] tsctl: you did not confirm/);
+  t.regex(await run("up", 1, "n"), /Send your login for \S+ to the cluster\? \[y\/N\] tsctl: nothing was changed/);
   t.notRegex(cluster.control(["network", "ls"]) + cluster.control(["service", "ls"]), /login_/);
   t.is((await run("up", 0, "y")).match(/Send your login/g)?.length, 1);
   await user.expect("login_web", "v1");
@@ -81,7 +81,7 @@ test.serial("a login is sent only when the nodes need it, and the user agrees", 
   write({ web: { image: registry.image("app:3") }, other });
   registry.setPassword("second secret");
   bed().logIn("second secret");
-  t.regex(await run("up", 1), /add --with-registry-auth/, "the stored login has expired");
+  t.regex(oneLine(await run("up", 1)), /add --with-registry-auth/, "the stored login has expired");
   await run("up --with-registry-auth");
   await user.expect("login_web", "v3");
   registry.setPassword("first secret");
@@ -173,7 +173,7 @@ test.serial("builds are deployed under Compose's names, and build leaves the dep
   t.regex(await run("up --no-build"), /nothing to change/);
 
   write({ ...services, named: { build: ".", image: pushed } });
-  t.regex(await run("pull", 1), /service named: cannot look up .*--ignore-buildable/);
+  t.regex(oneLine(await run("pull", 1)), /service named: cannot look up .*--ignore-buildable/);
   await run("pull --ignore-buildable");
   await run("build -q --push named");
   await run("up --no-build named");
@@ -235,8 +235,8 @@ test.serial("a takeover asks for the login that other nodes will need", async (t
   const labels = ["project=taken", "service=web", "oneoff=False", "container-number=1", "config-hash=1"];
   docker(`run -d --name taken-web-1 ${labels.map((one) => `-l com.docker.compose.${one}`).join(" ")} ${image}`);
   write({ web: { image, deploy: QUICK_DEPLOY } });
-  t.regex(await run("up --take-over --pull always", 1), /leave out --pull/);
-  t.regex(await run("up --take-over", 1), /host2 cannot pull .* add --with-registry-auth/);
+  t.regex(oneLine(await run("up --take-over --pull always", 1)), /leave out --pull/);
+  t.regex(oneLine(await run("up --take-over", 1)), /host2 cannot pull .* add --with-registry-auth/);
   t.is(docker("inspect -f {{.State.Running}} taken-web-1").trim(), "true");
   await run("up --take-over", 0, "y");
   await user.expect("taken_web", "v8");

@@ -25,7 +25,7 @@ for (const [source, target] of [
     await move.retire();
     if (source.logged.length > 0) throw new Error("the move has logged a warning");
   } catch (error) {
-    if (!/was stopped|has ended/.test((error as Error).message)) throw error;
+    if (!/was stopped|has already finished or was cancelled/.test((error as Error).message)) throw error;
     await new Promise(() => {});
   }
 }

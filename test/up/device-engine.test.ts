@@ -3,6 +3,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { makeImage } from "../../scripts/fabric/image.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { expectStatus } from "../cli/run.js";
 import { sharedCluster } from "../cluster/shared-cluster.js";
 
@@ -32,7 +33,7 @@ test.serial("up names the node of the data and what it does not allow, and its a
 
     const needs = { devices: ["/dev/full:/dev/stick"] };
     const refusal = await up(needs, 1);
-    t.regex(refusal, /on node host1, which does not allow devices: .*--allow devices/);
+    t.regex(oneLine(refusal), /on node host1, which does not allow devices; .*--allow devices/);
     await run(/"tsctl (volume move [^"]+)"/.exec(refusal)![1]!.split(" "));
     await up(needs);
     t.is(await run(["exec", "db", "sh", "-c", "test -c /dev/stick && cat /data/caf$(printf '\\351')"]), "seed");

@@ -112,6 +112,6 @@ test.serial("a second server is an error and is notified, and edits and commands
     t.regex(await works("script -qec 'tsctl exec web true' /dev/null"), note);
     t.is(await works("tsctl exec web cat /users"), "ann\nbob\n");
     await works("tsctl up --verify 0s");
-    t.notRegex(await works("tsctl restart web"), /differs/);
+    t.notRegex(await works("tsctl restart web"), /does not have your local changes/);
   });
 });

@@ -4,6 +4,7 @@ import { dirname, join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { makeImage } from "../../scripts/fabric/image.js";
 import { BUILD } from "../../scripts/fabric/programs.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { execute } from "../cli/run.js";
 import { releasedBuild } from "../cluster/released-build.js";
 import { withCluster } from "../cluster/with-cluster.js";
@@ -88,7 +89,7 @@ test.serial("a network becomes attachable once the manager is upgraded, also for
     lab.write({ services: { hub: { ...IDLE, ...everywhere } } });
     await lab.up();
     lab.write({ services: { hub: { ...IDLE, ...everywhere } }, networks: { default: { attachable: true } } });
-    t.regex(await lab.up(), /warning: network lab_default is not changed: .* once all managers are upgraded/);
+    t.regex(oneLine(await lab.up()), /warning: network lab_default is not changed: .* once all managers are upgraded/);
     lab.write({ services: { hub: { ...HUB, ...everywhere } } });
     t.regex(await lab.up(), /warning: containers that hub starts cannot join lab_default/);
 

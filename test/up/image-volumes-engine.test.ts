@@ -6,6 +6,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { RegistryCluster } from "../../scripts/fabric/registry-cluster.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { splitWords } from "../../src/model/text/split-words.js";
 import { start } from "../cli/run.js";
 import { temporaryDirectory } from "../temporary-directory.js";
@@ -82,7 +83,10 @@ test.serial("after a power cut, why brings the files back, and up keeps them", a
   t.is(await rows(), "");
 
   // Each of these tasks leaves a volume, of which only the last one stays.
-  t.regex(await tsctl("restart --drop-image-volumes"), /cut_db had files in \/var\/db\/data.* Node host2 keeps them/);
+  t.regex(
+    oneLine(await tsctl("restart --drop-image-volumes")),
+    /cut_db had files in \/var\/db\/data.* the node host2 keeps the files/,
+  );
   t.regex(await tsctl("service restart db"), /cut_db had files in/);
   t.regex(await tsctl("down"), /cut_db had files in/);
   const env = cluster.engines.clientEnvironment("host2");

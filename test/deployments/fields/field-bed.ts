@@ -9,6 +9,7 @@ import { askEngine } from "../../../scripts/fabric/engine-api.js";
 import { REGISTRY_USER } from "../../../scripts/fabric/registry.js";
 import type { RegistryCluster } from "../../../scripts/fabric/registry-cluster.js";
 import { localSockets } from "../../../src/model/nodes/local-sockets.js";
+import { oneLine } from "../../../src/model/text/message-parts.js";
 import { SECCOMP } from "./container-rows.js";
 import {
   BUSYBOX,
@@ -105,7 +106,7 @@ export class FieldBed {
       args = ["stack", "deploy", "--compose-file", join(folder, `${stack}.json`), stack];
     }
     const { status, stderr } = await this.#cluster.outcomeMeanwhile([...args, "--detach", "--with-registry-auth"]);
-    return { isAccepted: status === 0, message: stderr };
+    return { isAccepted: status === 0, message: oneLine(stderr) };
   }
 
   /** Returns the specification of a service as the Engine API shows it; undefined when there is no such service. */
