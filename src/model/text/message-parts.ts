@@ -24,7 +24,7 @@ const ENDS_WITH_COMMAND =
 
 /** A clause may begin with the name of a service, a file or a program, which must keep its case. These are no names. */
 const OPENING_WORDS = new Set(
-  `a about add after all allow also an another answer any as ask at attach because before begin behind
+  `a about access add after all allow also an another answer any as ask at attach because before begin behind
   both bring build but by change check choose close compare connect containers convert copy correct
   create data define delete deploy did do download drain each earlier edit either else enable end
   events every exclude exempt fetch find finish first fix for free from give go here however if in
