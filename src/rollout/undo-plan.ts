@@ -107,7 +107,8 @@ export function planUndo(
   const newNames = oldServices.flatMap(({ successors }) => successors.map(({ name }) => name));
   const awaited = oldServices.filter(({ successors }) => successors.every(({ isNew }) => isNew));
   const notes = spared.map(
-    ({ names, reason }) => `the ${servicesText(names)} ${names.length > 1 ? "were" : "was"} not rolled back; ${reason}`,
+    ({ names, reason }) =>
+      `the ${servicesText(names)} ${names.length > 1 ? "were" : "was"} not rolled back, because ${reason}`,
   );
   const values: { name: string; text: string }[] = [];
   const networkOf = (target: string) => networks.find(({ id }) => id === target)?.spec;
@@ -168,7 +169,7 @@ function keptServices(
     if (guards.includes(name))
       return {
         names: [name],
-        reason: `a rollback would remove the new service ${name}, and its URLs would then go to another service that has weaker access rules`,
+        reason: `the access rules of the new service ${name} protect URLs that would be open without them`,
       };
     const isMigrating = sparedBy(failed)(view.services.get(id)?.tasks ?? []);
     return isMigrating ? { names: [name], reason: `the new service ${name} ${MAY_BE_MIGRATING}` } : [];

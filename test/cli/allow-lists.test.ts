@@ -262,7 +262,7 @@ test("a write warns of a new name, of a wildcard that ends connections, and of n
   ]);
   const wildcard = await stderr(deploy(web("*.example:443")));
   t.regex(wildcard, /allow-to becomes less strict: its entry "\*.example:443" /);
-  t.regex(wildcard, /open connections to hosts under \*.example will drop .* again after its next DNS lookup/s);
+  t.regex(wildcard, /open connections to hosts under \*.example will drop .* after the next DNS lookup/s);
   const pages = cluster.manager.store.view((read) => CHANGES.pages.all(read));
   t.is(pages.flatMap(({ events }) => events).filter(({ action }) => action === "open").length, 1);
   t.regex(await stderr(deploy(web("*.example:443", { cap_add: ["NET_ADMIN"] }))), /will be blocked, .* NET_ADMIN/);

@@ -43,7 +43,7 @@ const CASES: Readonly<Record<string, Case>> = {
     withNewSettings: ["shop_web"],
     lines: [
       "The running tasks are still those of release 1.",
-      "The service shop_web already has the new settings, so a task that restarts will run the failed release 2.",
+      "The service shop_web already has newer settings, which a restarted task may use until you roll back or deploy again.",
     ],
   },
   "a service that has rolled back by itself is not said to store the failed release": {
@@ -55,7 +55,10 @@ const CASES: Readonly<Record<string, Case>> = {
     deployment: { release: 2, state: State.ROLLED_BACK, changes: [change("updated", "shop_web")] },
     running: { shop_db: [1], shop_web: [1] },
     stopped: ["shop_db"],
-    lines: ['The service shop_db is still stopped by "tsctl stop".', "All other services run release 1."],
+    lines: [
+      'The service shop_db is down (no running task), because "tsctl stop" had stopped it before this deployment.',
+      "All other services run release 1.",
+    ],
   },
   "running releases that the way back passes over are said to have failed": {
     deployment: { release: 4, changes: [change("updated", "shop_web")] },

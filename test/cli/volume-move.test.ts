@@ -92,7 +92,7 @@ test("a move that fails, and a service that does not start after the switch, end
   t.context.peer.tasks = () => [taskOf(DB, 1, TaskState.FAILED, ended)];
   const { status, stderr } = await move(t, "rows", "--to", "host2", "-q");
   t.is(status, 1);
-  t.regex(oneLine(stderr), /^tsctl: service db failed to start: .*; volume rows is now on node host2\n$/);
+  t.regex(oneLine(stderr), /^tsctl: service db failed to start; .*; volume rows is now on node host2\n$/);
 });
 
 test("Ctrl-C ends the waiting, and says that the move goes on", async (t) => {

@@ -121,7 +121,7 @@ test("create says when its copy is not the pinned one, or exists with other opti
   t.is(status, 0);
   t.regex(
     oneLine(stderr),
-    /^.*already exists on node host2; the options of an existing volume cannot be changed, so these options were ignored: "o"\n.*is pinned to node host1/,
+    /^.*already exists on node host2; the options of an existing volume cannot be changed, so these options were ignored: "o"\n.*is already pinned to node host1/,
   );
 });
 

@@ -94,7 +94,9 @@ export class LogListener {
       attempt = clock.steady() - begunMs > STABLE_MS ? 0 : attempt + 1;
       if (attempt === WARN_AFTER_FAILURES) {
         const effect = `"tsctl service logs" cannot show the tasks of this node`;
-        log(connectionLine(effect, failure.message, "tswarmd keeps trying"), "warning");
+        // What helps a cluster without a leader is in the line about the session.
+        const line = connectionLine(effect, failure.message, "tswarmd keeps trying");
+        log(line.replace(/(?<=tswarmd keeps trying); .*/, ""), "warning");
       }
       // After a move the next attempt follows at once; otherwise it waits for a random time.
       const pauseMs = isUnimplemented ? UNIMPLEMENTED_RETRY_MS : backOffMs(attempt, random()) + random() * JITTER_MS;

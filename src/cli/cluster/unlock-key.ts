@@ -69,7 +69,7 @@ export async function warnOfUnseenKey<T>(terminal: Terminal, step: Promise<T>): 
   } catch (error) {
     if (error === interruption || error instanceof TimeoutError || hasStatus(error, Status.UNAVAILABLE))
       printWarnings(terminal, [
-        `the cluster may have a new unlock key, because this command ended before the managers answered; ${SAVE_UNLOCK_KEY}`,
+        `the cluster may have a new unlock key, and tsctl cannot show it, because the answer of the managers did not arrive; ${SAVE_UNLOCK_KEY}`,
       ]);
     throw error;
   } finally {

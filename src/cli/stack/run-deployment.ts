@@ -134,7 +134,7 @@ export async function carryOut(
     if (cause) {
       const wasInPlace = display.changes.length === 0 && !changesServices(plan);
       const left = wasInPlace
-        ? "the services already had the wanted settings, so nothing was changed"
+        ? "this command only waited for services that were already deployed, and nothing was changed"
         : leftoversText(stack, display);
       throw new CommandError(`${causeText(cause)}; ${left}`);
     }
@@ -173,7 +173,7 @@ async function stoppedNote(connection: Connection, { stack, origin, handovers }:
   if (!stopped?.length) return "";
   const advice = origin?.restores
     ? "repeat the rollback, or deploy with --prune"
-    : `to finish the replacement, deploy again with --prune; to undo it, run "tsctl stack rollback ${stack}"`;
+    : `to finish the replacement, deploy again with --prune; to undo the whole deployment, run "tsctl stack rollback ${stack}"`;
   return `${stopped.length === 1 ? "service" : "services"} ${stopped.map(serviceName).join(", ")} ${stopped.length === 1 ? "stays" : "stay"} stopped; the deployment had stopped ${stopped.length === 1 ? "that service in order to replace it" : "those services in order to replace them"}; ${advice}`;
 }
 
@@ -198,8 +198,8 @@ async function failureOf(
     stopped,
   ].filter(Boolean);
   const hasNewSettings = (service: Service): boolean => {
-    const planned = plan.services.find(({ name }) => name === serviceName(service))?.spec;
-    return planned !== undefined && !isRolledBack(service) && isSameTask(service.spec?.task, planned.task);
+    const before = plan.services.find(({ name }) => name === serviceName(service))?.before;
+    return !isRolledBack(service) && !isSameTask(service.spec?.task, before?.spec?.task);
   };
   return failureError({
     deployment,

@@ -129,7 +129,9 @@ export class LocalNode implements LocalNodeHost, MigratingHost {
     const init = () =>
       this.#serialize(async () => {
         if (this.#node) return;
-        log("swarmctl has connected to this node, which is in no cluster; initializing a cluster, as swarmd does");
+        log(
+          "SwarmKit's client swarmctl has connected, and needs a manager; this node is in no cluster, so tswarmd creates one, as SwarmKit's own daemon does",
+        );
         await this.#ready(this.#init(initByFlags(this.#context)));
       });
     try {

@@ -92,6 +92,8 @@ function accountOf(snapshot: ClusterSnapshot, entry: Entry, nowMs: number, isLat
 function waitLines({ name, progress, waitsFor }: DeployedService): readonly string[] {
   if (!progress) return waitsFor.length > 0 ? [`${name} waits for ${waitsFor.join(" and ")}`] : [];
   const { converged, step, running, wanted = running } = progress;
+  if (!converged && !step && running > 0 && running === wanted)
+    return [`${name} has started its tasks, and the deployment waits for the result`];
   return converged ? [] : [`${name} waits for its ${step ? "pre-start step" : `tasks: ${running} of ${wanted} run`}`];
 }
 

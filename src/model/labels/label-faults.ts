@@ -154,7 +154,9 @@ function unknownFault(place: LabelPlace, name: string, known: readonly Label[]):
   const where = !meant || meant.places.includes(place) ? "" : ` on the ${whereOf(meant)}`;
   const relatives = usable.flatMap((one) => (family?.reserves?.test(one.name) ? one.name : []));
   const choice =
-    relatives.length > 0 && relatives.length <= MAX_CHOICES ? relatives.join(", ") : "one of those in docs/labels.md";
+    relatives.length > 0 && relatives.length <= MAX_CHOICES
+      ? relatives.join(", ")
+      : "one of the labels that tswarm's manual lists in docs/labels.md";
   const advice = meant ? `did you mean ${meant.name}${where}?` : `use ${choice}`;
   const isRefused = family !== undefined || meant?.restrictsAccess === true;
   return {

@@ -71,7 +71,7 @@ export function newWildcardWarning(before: ServiceSpec | undefined, after: Servi
   });
   return (
     wildcard &&
-    `open connections to hosts under ${wildcard.name} will drop when this change applies; a wildcard in ${ALLOW_TO_LABEL} allows a host only from the next time that a task looks the host up in DNS; to keep the connections open, also list each host by its full name`
+    `open connections to hosts under ${wildcard.name} will drop when this change applies; a wildcard in ${ALLOW_TO_LABEL} allows a host only after the next DNS lookup of that host; to keep the connections open, also list each host by its full name`
   );
 }
 

@@ -62,7 +62,7 @@ export function releaseState(plan: DeploymentPlan, { state, failure, release }: 
 
 export function blockerText({ kind, service, author }: DeploymentBlocker): string {
   const what = kind === Kind.MIGRATION ? "migration" : "handover";
-  return `the ${what} of ${service} in the deployment by ${authorText(author)}`;
+  return `the ${what} of ${service} in an earlier deployment by ${authorText(author)}`;
 }
 
 /** @returns a line that says how to end the wait; none for a handover */

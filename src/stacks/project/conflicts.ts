@@ -104,7 +104,7 @@ function conflictText(followed: FollowedFiles, paths: readonly string[]): string
   const copy = `tsctl cp ${quote(`${use.service.name}:${posix.join(use.mount.target, paths[0]!)}`)} ${first}`;
   const before = isDeployed
     ? ""
-    : `start the service first, by undoing your edit of ${first} and running "tsctl up"; then `;
+    : `copy it from a running task; the service has none now, so undo your edit of ${first} and run "tsctl up"; then `;
   const [was, repeat] = names.length > 1 ? ["were", "; do one of these for each file"] : ["was", ""];
   return `${shortList(names)} ${was} changed both in your project folder and inside service ${use.service.name}; to keep the service's version, ${before}run "${copy}"; to overwrite the service's version with yours, add --follow ${first} (a copy is saved)${repeat}`;
 }

@@ -106,7 +106,7 @@ test("autolock lifecycle: enable, lock on restart, unlock, rotate the key, disab
 test("a key that changes without its version, as under Docker's leader, replaces the old one", async (t) => {
   const group = await ManagerGroup.start(t, 1);
   const [host] = group.hosts as [ManagerHost];
-  const sealings = () => host.logged.filter((line) => line.includes("encrypted with the unlock key")).length;
+  const sealings = () => host.logged.filter((line) => line.includes("needs the current unlock key")).length;
   await autolock(host, true);
   await group.until("the keys are sealed", () => sealings() === 1);
   const key = Buffer.alloc(32, 9);

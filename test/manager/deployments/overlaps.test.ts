@@ -34,7 +34,7 @@ test("the newest deployment waits for a running migration, also without its clie
   await shop.untilBegun("migrate:slow");
   const [second, third] = ["3", "4"].map((version) => async () => {
     const client = begin(deploy(migrating(version, version)));
-    await client.untilError("waiting for the migration of shop_migrate in the deployment by ");
+    await client.untilError("waiting for the migration of shop_migrate in an earlier deployment by ");
     return client;
   });
   const overtaken = await second!();

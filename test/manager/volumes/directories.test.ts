@@ -79,8 +79,11 @@ test("backup labels name the writable mounts that they leave out", async (t) => 
   const own = (source: string, more: Record<string, string>) => ({ source, volumeOptions: { labels: more } });
   const meant = [own("log", { "tswarm.backup.schedule": "off" }), own("cache", { "tswarm.volume.scope": "per-node" })];
   for (const [fields, expected] of [
-    [{ labels, volumes: ["data", bind("/srv/db"), ""] }, /mounts at \/1 \(\/srv\/db\), \/2 \(no name\); .*pin=\/1$/],
-    [{ volumes: [own("data", labels), "files"] }, /mount at \/1 \(files\)$/],
+    [
+      { labels, volumes: ["data", bind("/srv/db"), ""] },
+      /mounts at \/1 \(\/srv\/db on the host\), \/2 \(an anonymous volume\); .*pin=\/1$/,
+    ],
+    [{ volumes: [own("data", labels), "files"] }, /mount at \/1 \(volume files\)$/],
     [{ labels: { ...labels, [PIN_LABEL]: "/1" }, volumes: ["data", bind("/srv/db")] }, /^$/],
     [{ labels, volumes: ["data", bind("/srv/db", true), bind("/var/run/docker.sock"), ...meant] }, /^$/],
   ] as const) {

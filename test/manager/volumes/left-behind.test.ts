@@ -85,7 +85,13 @@ const CHANGES: readonly (readonly [
     /^volume data2 is no longer used by a replica; its data stays on node b, and is used again when the service has 2 replicas$/,
     /^data2 on b for app$/,
   ],
-  ["a renamed volume", [{}], { volumes: ["rows"] }, /^volume data is no longer .* node a$/, /^data on a for app$/],
+  [
+    "a renamed volume",
+    [{}],
+    { volumes: ["rows"] },
+    /^this change unmounts volume data; .* node a$/,
+    /^data on a for app$/,
+  ],
   [
     "a removed mount",
     [{ replicas: 3 }],

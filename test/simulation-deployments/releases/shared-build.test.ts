@@ -64,7 +64,7 @@ scenario("up worker warns of the steps that have not run", async (t, shop) => {
   shop.build("v2");
   const up = await shop.up(project(BUILT), "worker");
   t.like(up, { status: 0, runs: { web: "v1", worker: "v2" } });
-  t.regex(up.output, /warning.*(step.*web|web.*step)/i);
+  t.regex(up.output, /warning: service worker .*\n.* with web, whose pre_start steps /);
 });
 
 scenario("up worker does not warn of steps that have run", async (t, shop) => {

@@ -18,7 +18,10 @@ const MAX_NAMED_SERVICES = 20;
 
 type Predicate = readonly [ofOne: string, ofSeveral: string];
 const DOWN: Predicate = ["is down (no running task)", "are down (no running task)"];
-const STOPPED: Predicate = ['is still stopped by "tsctl stop"', 'are still stopped by "tsctl stop"'];
+const STOPPED: Predicate = [
+  'is down (no running task), because "tsctl stop" had stopped it before this deployment',
+  'are down (no running task), because "tsctl stop" had stopped them before this deployment',
+];
 
 export interface FailedDeployment {
   readonly deployment: Deployment;
@@ -29,7 +32,7 @@ export interface FailedDeployment {
   readonly hasTask: boolean;
   /** Whether the user expects a rollback after a failure. */
   readonly expectsUndo: boolean;
-  /** The services that still store the settings of this deployment. */
+  /** The services whose settings are no longer those from before this deployment. */
   readonly withNewSettings: readonly string[];
   /** The services that the user has stopped. */
   readonly stopped: readonly string[];
@@ -59,7 +62,7 @@ export function failureError(failed: FailedDeployment): DetailedError {
     ...factsOf(ofUndo),
     ...keptLines(failed),
     ...(wayBack(failed) && obstacle?.text === COMPLETED_TASK
-      ? ['You can still use "tsctl stack rollback", which does not run that task again.']
+      ? [`A rollback by hand ("tsctl stack rollback") is possible, and does not run ${cause.failure.service} again.`]
       : []),
     ...(release === 1 && !isUndone && obstacle?.kind !== "no-previous"
       ? ["There is no earlier release to return to."]
@@ -159,10 +162,10 @@ function stateLines(failed: FailedDeployment): readonly string[] {
   );
   const lines = runningLines(started, left, (version) => {
     if (!wayBack(failed)?.isRunning || altered.length === 0) return [`${all} run ${version}.`];
-    const next = `so a task that restarts will run the failed ${release ? `release ${release}` : "version"}`;
+    const rest = "newer settings, which a restarted task may use until you roll back or deploy again";
     return [
       `The running tasks are still those of ${version}.`,
-      servicesLine(altered, [`already has the new settings, ${next}`, `already have the new settings, ${next}`]),
+      servicesLine(altered, [`already has ${rest}`, `already have ${rest}`]),
     ];
   });
   const isRemovalUntold = hasUndoFailedMidway(deployment) && removed.length > 0;
@@ -258,7 +261,9 @@ export function runningLines(
         const releases = releasesText(numbers);
         if (numbers.length === 1 && isUntouched(service, numbers[0]!))
           return `The service ${service} runs the same version as before ${releases}.`;
-        return `The service ${service} ${numbers.length === 1 ? "is left at the failed" : "runs a mix of"} ${releases}.`;
+        if (numbers.length === 1) return `The service ${service} is left at the failed ${releases}.`;
+        const since = failed?.changed?.includes(service) === false ? ", as it did before this deployment" : "";
+        return `The service ${service} runs a mix of ${releases}${since}.`;
       }),
     ...(down.length > 0 ? [servicesLine(down, DOWN)] : []),
   ];
