@@ -149,6 +149,10 @@ export const ONE_PROBLEM: Readonly<Record<string, readonly [ClusterObjects, RegE
     having(WEB, (of) => task(of, { state: State.ASSIGNED, created: 400 })),
     /web\.1 stays in the state "assigned" on h1/,
   ],
+  "a new task that hangs beside the old one": [
+    having(WEB, (of) => [task(of, { created: 900 }), task(of, { state: State.ASSIGNED, created: 400 })]),
+    /^warning web \| 1 of 1 replicas run, but a new task is not running yet \| /,
+  ],
   "a job that has failed": [
     having(service("web", ONCE, JOB), (of) => task(of, { state: State.FAILED, err: EXIT })),
     /0 of 1 tasks have completed \| image web:1 exits with status 1 .*; it is not restarted/,

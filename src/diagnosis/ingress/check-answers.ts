@@ -84,10 +84,10 @@ export function checkFindings(snapshot: ClusterSnapshot, serviceId: string, only
   const answers = answersOf(snapshot, serviceId);
   const passing = answers.filter((one) => passes(one.result) && (!only || one.task === only));
   // During an update, the old task of a slot has the same name as the new one.
-  const noteOf = ({ task }: CheckAnswer): string => {
-    const isNewer = ({ task: other }: CheckAnswer): boolean =>
-      placedTaskName(snapshot, other) === placedTaskName(snapshot, task) && createdMs(other) > createdMs(task);
-    return answers.some(isNewer) ? " (the old task)" : "";
-  };
+  const byName = Map.groupBy(answers, ({ task }) => placedTaskName(snapshot, task));
+  const noteOf = ({ task }: CheckAnswer): string =>
+    byName.get(placedTaskName(snapshot, task))!.some((other) => createdMs(other.task) > createdMs(task))
+      ? " (the old task)"
+      : "";
   return passing.length > 0 ? [findingOf("agent", "route-check", answersText(snapshot, passing, noteOf))] : [];
 }

@@ -165,6 +165,12 @@ test("the pages of the service, the host and the task have the problem, and that
   }
 });
 
+test("the answer of an old task is marked, because its replacement has the same name", (t) => {
+  const snapshot = snapshotOf(update(UpdateState.UPDATING, true));
+  const { findings } = describe(snapshot, { kind: "service", id: WEB.id }, NOW_MS);
+  t.true(findings.some(({ text }) => text === `web.1 on h1 answers 200 at https://${SHOP}/ (the old task)`));
+});
+
 const ENDINGS: Readonly<Record<string, readonly [ClusterObjects, ...string[]]>> = {
   "it passes": [site([WELL]), `its route check passes at https://${SHOP}/`],
   "its new task has no result": [site([{ goodStatus: 200 }])],
