@@ -169,7 +169,7 @@ function keptServices(
     if (guards.includes(name))
       return {
         names: [name],
-        reason: `the access rules of the new service ${name} protect URLs that would be open without them`,
+        reason: `removing the new service ${name} would open the URLs that its access rules protect`,
       };
     const isMigrating = sparedBy(failed)(view.services.get(id)?.tasks ?? []);
     return isMigrating ? { names: [name], reason: `the new service ${name} ${MAY_BE_MIGRATING}` } : [];

@@ -43,13 +43,14 @@ const CASES: Readonly<Record<string, Case>> = {
     withNewSettings: ["shop_web"],
     lines: [
       "The running tasks are still those of release 1.",
-      "The service shop_web already has newer settings, which a restarted task may use until you roll back or deploy again.",
+      "The service shop_web already has newer settings, which stay until you roll back or deploy again.",
+      "A task that restarts may get those settings.",
     ],
   },
   "a service that has rolled back by itself is not said to store the failed release": {
     deployment: { release: 2, changes: [change("updated", "shop_web")] },
     running: { shop_db: [1], shop_web: [1] },
-    lines: ["All services run release 1."],
+    lines: ["All services run release 1.", "The deployment as a whole was not rolled back."],
   },
   "a service that the user has stopped is not reported as a fault": {
     deployment: { release: 2, state: State.ROLLED_BACK, changes: [change("updated", "shop_web")] },

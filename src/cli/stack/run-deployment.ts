@@ -1,4 +1,5 @@
 /** Runs a deployment for a command: submits it, shows its progress, and turns its outcome into an exit status. */
+import { isDeepStrictEqual } from "node:util";
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import {
   type Deployment,
@@ -12,7 +13,6 @@ import { changesServices } from "../../model/stacks/deployments.js";
 import { isStopped } from "../../model/stacks/handover-stop.js";
 import { isStoppedByUser } from "../../model/stacks/user-stop.js";
 import { withArticle } from "../../model/status/update-wording.js";
-import { isSameTask } from "../../model/task-meaning.js";
 import type { Connection } from "../../operations/connection.js";
 import { unlessFailed } from "../../operations/failure.js";
 import { listServices, listTasks, serviceName } from "../../operations/objects.js";
@@ -199,7 +199,7 @@ async function failureOf(
   ].filter(Boolean);
   const hasNewSettings = (service: Service): boolean => {
     const before = plan.services.find(({ name }) => name === serviceName(service))?.before;
-    return !isRolledBack(service) && !isSameTask(service.spec?.task, before?.spec?.task);
+    return !isRolledBack(service) && !isDeepStrictEqual(service.spec, before?.spec);
   };
   return failureError({
     deployment,

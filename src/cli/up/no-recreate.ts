@@ -67,7 +67,7 @@ function replacementText({ wanted: { name }, changes }: ServicePlan, added: read
   const services = `${added.length === 1 ? "service" : "services"} ${shortList(added)}`;
   const payloads = shortList(fields.map((field) => field.replace(PAYLOAD_FIELD, '$1 "$2"')));
   const cause = fields.every((field) => PAYLOAD_FIELD.test(field))
-    ? `${name} shares ${payloads} with the new ${services}; the content has changed, and a deployment of the whole project would give the new content to ${name} too`
+    ? `${name} shares ${payloads} with the new ${services}; the content of ${payloads} has changed, and a deployment of the whole project would give the new content to ${name} too`
     : change;
   return `${fact}; ${cause}; ${accept}; to add ${services} without touching ${name}, run "tsctl up --no-deps ${added.join(" ")}"`;
 }

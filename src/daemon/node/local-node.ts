@@ -130,7 +130,7 @@ export class LocalNode implements LocalNodeHost, MigratingHost {
       this.#serialize(async () => {
         if (this.#node) return;
         log(
-          "SwarmKit's client swarmctl has connected, and needs a manager; this node is in no cluster, so tswarmd creates one, as SwarmKit's own daemon does",
+          "creating a cluster, because SwarmKit's client swarmctl has connected to this node, which is in no cluster",
         );
         await this.#ready(this.#init(initByFlags(this.#context)));
       });

@@ -33,7 +33,7 @@ const OPENING_WORDS = new Set(
   old omit on once one only open or other others otherwise outside pass please promote publish
   publishing pull push put putting quote raise read recreate redirect reinstall remove rename repair
   repeat replace replication restart restore resume return review revoke roll rotate run save say
-  scale see send separate service services set shorten since so some specify start stop store such
+  scale see send separate service services set several shorten since so some specify start stop store such
   switch take task tasks templates test that the their then there these they this those to try two
   type unless unlike until update upgrade use values visitors wait what when where whether which while
   with without write you your`.split(/\s+/),

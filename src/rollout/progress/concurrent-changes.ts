@@ -40,6 +40,6 @@ export function checkSpec(name: string, expected: ServiceSpec, present: ServiceS
   if (!replacesTasks(changes) && stepsOf(present).length >= stepsOf(expected).length) return;
   const fields = changes.map(({ field }) => field).join(", ");
   throw new ConcurrentChangeError(
-    `the service ${name} was changed concurrently (${fields}), possibly by another deployment; that change was kept, and nothing more was deployed or rolled back; repeat your command when no other deployment is running`,
+    `the service ${name} was changed concurrently (${fields}), possibly by another deployment; that change was kept, and this deployment has stopped without a rollback; repeat your command when no other deployment is running`,
   );
 }

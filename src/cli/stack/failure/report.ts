@@ -161,11 +161,15 @@ function stateLines(failed: FailedDeployment): readonly string[] {
     ({ service }) => changed.includes(service) && failed.withNewSettings.includes(service),
   );
   const lines = runningLines(started, left, (version) => {
-    if (!wayBack(failed)?.isRunning || altered.length === 0) return [`${all} run ${version}.`];
-    const rest = "newer settings, which a restarted task may use until you roll back or deploy again";
+    if (!wayBack(failed)?.isRunning) return [`${all} run ${version}.`];
+    // The advice to roll back to the running release would seem pointless without this.
+    const notUndone = state === State.ROLLED_BACK ? [] : ["The deployment as a whole was not rolled back."];
+    if (altered.length === 0) return [`${all} run ${version}.`, ...notUndone];
+    const rest = "newer settings, which stay until you roll back or deploy again";
     return [
       `The running tasks are still those of ${version}.`,
       servicesLine(altered, [`already has ${rest}`, `already have ${rest}`]),
+      "A task that restarts may get those settings.",
     ];
   });
   const isRemovalUntold = hasUndoFailedMidway(deployment) && removed.length > 0;
