@@ -131,13 +131,9 @@ function historyLines(history: readonly PastEvent[], nowMs: number): readonly st
   );
 }
 
-/** A text that begins with a dash is an item of a list, and is wrapped as one. */
 function columns(rows: readonly (readonly [label: string, text: string])[]): readonly string[] {
   const width = Math.max(0, ...rows.map(([label]) => label.length));
-  return rows.flatMap(([label, text]) => {
-    const [, bullet = "", rest = text] = /^(- )(.*)/s.exec(text) ?? [];
-    return indented(rest, `  ${label.padEnd(width)}  ${bullet}`);
-  });
+  return rows.flatMap(([label, text]) => indented(text, `  ${label.padEnd(width)}  `));
 }
 
 function section(title: string, lines: readonly string[]): readonly string[] {

@@ -61,7 +61,7 @@ export async function leaveManagers(node: ClusterNode, isForced: boolean, log: L
   try {
     await client.leaveManagers(isForced, isForced ? FORCED_LEAVE_TIMEOUT_MS : LEAVE_MANAGERS_TIMEOUT_MS);
   } catch (error) {
-    const { code, details } = error as { code: number; details: string };
+    const { code, message, details = message } = error as { code: number; message: string; details?: string };
     if (!isForced) throw new StatusError(code, details);
     // The manager's advice is for a node that stays.
     const [firstClause] = details.split(/[.;:] /);

@@ -39,9 +39,7 @@ export function describeStack(snapshot: ClusterSnapshot, stack: string, nowMs: n
     problems: problems.length > 0 || open ? problems : unfinishedStarts(snapshot, stack),
     findings: [
       ...accounts.flatMap(({ title, details, isWrong }) =>
-        [title, ...details.map((detail) => `- ${detail}`)].map((text) =>
-          findingOf("deployments", "deployment", text, isWrong),
-        ),
+        [title, ...details].map((text) => findingOf("deployments", "deployment", text, isWrong)),
       ),
       ...schemaMigrationNotes(wayBackOf(snapshot, stack)).map((text) => findingOf("deployments", "schema", text)),
     ],
