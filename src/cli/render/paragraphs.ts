@@ -4,15 +4,20 @@ import { wrap } from "./wrap.js";
 
 export const WIDTH = 80;
 
-/** Breaks a command with backslashes, so that it can still be pasted. A quoted word stays whole. */
+/**
+ * Breaks a command with backslashes, so that it can still be pasted. A quoted word stays whole, and is indented less if
+ * it fits only then.
+ */
 export function commandLines(command: string, prefix = "  ", width = WIDTH): readonly string[] {
   const [first = "", ...words] = visible(command).match(/(?:'[^']*'|"[^"]*"|\\.|\S)+/g) ?? [];
   const lines = [prefix + first];
   for (const [at, word] of words.entries()) {
     const longer = `${lines.at(-1)} ${word}`;
     const room = at === words.length - 1 ? width : width - 2;
+    const spare = room - displayWidth(word);
+    const margin = " ".repeat(spare < 0 ? prefix.length + 2 : Math.min(prefix.length + 2, spare));
     if (displayWidth(longer) <= room) lines[lines.length - 1] = longer;
-    else lines.splice(-1, 1, `${lines.at(-1)} \\`, `${" ".repeat(prefix.length + 2)}${word}`);
+    else lines.splice(-1, 1, `${lines.at(-1)} \\`, margin + word);
   }
   return lines;
 }
