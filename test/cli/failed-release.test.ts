@@ -6,22 +6,7 @@ import {
   Deployment_State as State,
 } from "../../src/api/generated/tswarm/v1/deployments.js";
 import { ListReleasesResponse, Release_State as ReleaseState } from "../../src/api/generated/tswarm/v1/releases.js";
-import { failureError, runningLines } from "../../src/cli/stack/failure/report.js";
-
-test("only the service that has failed is not said to run its release", (t) => {
-  const entries = ["shop_db", "shop_web"].map((service) => ({ service, numbers: [1], isDown: false }));
-  t.deepEqual(runningLines(entries, { release: 1, service: "shop_web" }), [
-    "The service shop_db runs the new release 1.",
-    "The service shop_web is left at the failed release 1.",
-  ]);
-  t.deepEqual(runningLines(entries, { release: 1, service: "" }), ["All services run the new release 1."]);
-  t.deepEqual(runningLines(entries, { release: 1, service: "", changed: ["shop_db"] }), [
-    "The service shop_db runs the new release 1.",
-    "The service shop_web runs the same version as before release 1.",
-  ]);
-  for (const failed of [{ release: 2, service: "shop_web" }, undefined])
-    t.deepEqual(runningLines(entries, failed), ["All services run release 1."]);
-});
+import { failureError } from "../../src/cli/stack/failure/report.js";
 
 interface Case {
   readonly deployment: Parameters<typeof Deployment.fromPartial>[0];
@@ -36,7 +21,33 @@ const change = (action: string, name: string) => ({ kind: "service", action, nam
 const CAUSE = "service shop_web failed to start";
 const FAILURE = DeploymentFailure.fromPartial({ service: "shop_web", message: CAUSE });
 
+const LIST = "The state of the services:";
+
 const CASES: Readonly<Record<string, Case>> = {
+  "only the service that has failed is not said to run its release": {
+    deployment: { release: 2, changes: [change("updated", "shop_db"), change("updated", "shop_web")] },
+    running: { shop_cache: [2], shop_db: [2], shop_web: [2] },
+    lines: [
+      LIST,
+      "- shop_web is left at the failed release 2.",
+      "- shop_db runs the new release 2.",
+      "- shop_cache runs the same version as before release 2.",
+    ],
+  },
+  "services in the same state share an item": {
+    deployment: { release: 2, changes: [change("updated", "shop_web")] },
+    running: { shop_cache: [1], shop_db: [1], shop_web: [1, 2] },
+    lines: [
+      LIST,
+      "- shop_web was partly updated, and runs a mix of releases 1 and 2.",
+      "- shop_cache, shop_db were not changed, and run release 1.",
+    ],
+  },
+  "a single service needs no list": {
+    deployment: { release: 2, changes: [change("updated", "shop_web")] },
+    running: { shop_web: [2] },
+    lines: ["The service shop_web is left at the failed release 2."],
+  },
   "a service that stores the failed release is named": {
     deployment: { release: 2, changes: [change("updated", "shop_web")] },
     running: { shop_db: [1], shop_web: [1] },
@@ -65,8 +76,9 @@ const CASES: Readonly<Record<string, Case>> = {
     deployment: { release: 4, changes: [change("updated", "shop_web")] },
     running: { shop_db: [3], shop_web: [2] },
     lines: [
-      "The service shop_web runs release 2.",
-      "The service shop_db runs release 3.",
+      LIST,
+      "- shop_web runs release 2.",
+      "- shop_db was not changed, and runs release 3.",
       "The earlier releases 2 and 3 did not succeed either.",
     ],
   },
@@ -74,8 +86,9 @@ const CASES: Readonly<Record<string, Case>> = {
     deployment: { release: 3, restores: 1, changes: [change("updated", "shop_web")] },
     running: { shop_db: [2], shop_web: [3] },
     lines: [
-      "The service shop_web was updated, and now runs release 1.",
-      "The service shop_db was not changed, and still runs release 2.",
+      LIST,
+      "- shop_web was rolled back, and runs release 1.",
+      "- shop_db was not rolled back, and runs release 2.",
     ],
   },
   "the user learns what a rollback by hand does to a service that was kept": {
@@ -83,12 +96,14 @@ const CASES: Readonly<Record<string, Case>> = {
       release: 2,
       state: State.ROLLED_BACK,
       changes: [change("updated", "shop_web"), change("created", "shop_admin")],
+      undoChanges: [change("updated", "shop_web")],
       kept: { names: ["shop_admin"] },
     },
     running: { shop_admin: [2], shop_web: [1] },
     lines: [
-      "The service shop_web runs release 1.",
-      "The service shop_admin runs the new release 2.",
+      LIST,
+      "- shop_web was rolled back, and runs release 1.",
+      "- shop_admin runs the new release 2.",
       'If you accept this risk, use "tsctl stack rollback", which removes shop_admin.',
     ],
   },
@@ -103,8 +118,9 @@ const CASES: Readonly<Record<string, Case>> = {
     running: { shop_db: [2] },
     lines: [
       "The rollback stopped, because the service shop_db was changed concurrently.",
-      "All services run the new release 2.",
-      "The rollback has removed the new service shop_web.",
+      LIST,
+      "- shop_db runs the new release 2.",
+      "- shop_web was new, and the rollback has removed it.",
     ],
   },
 };

@@ -45,7 +45,7 @@ for (const driver of ["the leader", "tsctl"]) {
     const { stderr } = await run(deploy(migrating("2", "bad"), "--rollback-on-failure"), 1);
     t.regex(
       stderr,
-      /was partly rolled back\n.*The service shop_web runs release 1\.\n {2}The service shop_migrate runs the new release 2\.\n {2}The service shop_migrate is not rolled back, .* migrations are not undone\.\n/s,
+      /was partly rolled back\n.*- shop_web was rolled back, and runs release 1\.\n {2}- shop_migrate runs the new release 2\.\n {2}The service shop_migrate is not rolled back, .* migrations are not undone\.\n/s,
     );
     t.deepEqual(images(), ["migrate:2", "web:1"]);
     await run(deploy(migrating("2", "2")));

@@ -12,7 +12,7 @@ scenario("x-tswarm-rollback: false switches only the undo off", async (t, shop) 
   shop.build("v2", answering(500));
   const up = await shop.up(file);
   t.like(up, { status: 1, failedVisits: 0, runs: { web: "v1, v2" } });
-  t.regex(up.output, /web runs a mix of releases 1 and 2\./);
+  t.regex(up.output, /web was partly updated, and runs a mix of releases 1 and 2\./);
   t.like(await shop.tsctl("stack", "rollback", "-y", "shop"), { status: 0, failedVisits: 0, runs: { web: "v1" } });
 });
 

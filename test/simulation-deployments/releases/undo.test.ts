@@ -36,7 +36,7 @@ for (const [flags, web, answer] of [
       t.true(deploy.seconds >= 60 && deploy.seconds <= 90, `${deploy.seconds} s`);
       t.regex(
         deploy.output,
-        web === "v1" ? /All services run release 1\./ : /The service shop_web is left at the failed release 2\./,
+        web === "v1" ? /All services run release 1\./ : /shop_web is left at the failed release 2\./,
       );
     },
   );
@@ -84,8 +84,8 @@ scenario("the new image of a database stays, and the broken service goes back", 
   const up = await shop.up(withDatabase(only({ ...BUILT, depends_on: ["db"] }), "1", "db2"));
   t.like(up, { status: 1, answer: 200, runs: { web: "v1", db: "db2" } });
   t.false(up.started.includes("db db1"));
-  t.regex(up.output, /The service shop_web runs release 1\./);
-  t.regex(up.output, /The service shop_db runs the new release 2\./);
+  t.regex(up.output, /- shop_web was rolled back, and runs release 1\./);
+  t.regex(up.output, /- shop_db runs the new release 2\./);
 });
 
 scenario("a new image that has never started goes back, although its service writes to a volume", async (t, shop) => {

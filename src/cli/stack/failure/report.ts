@@ -1,27 +1,27 @@
 /** Words the end of a failed deployment: what has failed, why, what runs now, and what helps. This module is pure. */
 import { type Deployment, Deployment_State as State } from "../../../api/generated/tswarm/v1/deployments.js";
-import type { ListReleasesResponse, RunningReleases_Entry } from "../../../api/generated/tswarm/v1/releases.js";
+import type { ListReleasesResponse } from "../../../api/generated/tswarm/v1/releases.js";
 import { FORBIDDEN } from "../../../model/ingress/check-results.js";
 import { routeLabel } from "../../../model/ingress/http-routes.js";
 import { hasConverged, lastWorking } from "../../../model/stacks/releases.js";
 import { NO_CONNECTIONS, readUpdateFailure } from "../../../model/status/update-report.js";
 import { withArticle } from "../../../model/status/update-wording.js";
-import { firstFew } from "../../../model/text/format.js";
 import { clausesOf, type Hint, hintOf, isAdvice } from "../../../model/text/message-parts.js";
 import { COMPLETED_TASK } from "../../../model/updates/awaited-checks.js";
-import { MIGRATIONS_STAY, servicesText } from "../../../rollout/undo-notes.js";
+import { MIGRATIONS_STAY } from "../../../rollout/undo-notes.js";
 import { DetailedError } from "../../failure.js";
 import { failureSentence, logLines, shownFailure } from "../../service/progress/failure-text.js";
 import { causeClausesOf, type FailureCause } from "./cause.js";
-
-const MAX_NAMED_SERVICES = 20;
-
-type Predicate = readonly [ofOne: string, ofSeveral: string];
-const DOWN: Predicate = ["is down (no running task)", "are down (no running task)"];
-const STOPPED: Predicate = [
-  'is down (no running task), because "tsctl stop" had stopped it before this deployment',
-  'are down (no running task), because "tsctl stop" had stopped them before this deployment',
-];
+import {
+  changedServices,
+  nameList,
+  REMOVED,
+  releasesText,
+  STOPPED,
+  sentenceAbout,
+  serviceStates,
+  stateList,
+} from "./service-states.js";
 
 export interface FailedDeployment {
   readonly deployment: Deployment;
@@ -62,7 +62,7 @@ export function failureError(failed: FailedDeployment): DetailedError {
     ...factsOf(ofUndo),
     ...keptLines(failed),
     ...(wayBack(failed) && obstacle?.text === COMPLETED_TASK
-      ? [`A rollback by hand ("tsctl stack rollback") is possible, and does not run ${cause.failure.service} again.`]
+      ? [`Unlike an automatic rollback, "tsctl stack rollback" does not run ${cause.failure.service} again.`]
       : []),
     ...(release === 1 && !isUndone && obstacle?.kind !== "no-previous"
       ? ["There is no earlier release to return to."]
@@ -132,51 +132,55 @@ function causeLines({ deployment, cause, expectsUndo }: FailedDeployment): reado
   return causeClausesOf(cause, deployment.state === State.ROLLED_BACK);
 }
 
-/** Names the services that the deployment has created, updated or stopped. */
-function changedServices({ changes }: Deployment): readonly string[] {
-  return changes.filter(({ kind, action }) => kind === "service" && action !== "removed").map(({ name }) => name);
-}
-
-/** Says what runs now. */
+/** Says what runs now: in a sentence if all services run one earlier release, and otherwise service by service. */
 function stateLines(failed: FailedDeployment): readonly string[] {
-  const { deployment, cause, releases } = failed;
+  const { deployment, releases } = failed;
   if (!releases?.running) return withoutReleases(deployment);
   const { release, restores, state, undoChanges } = deployment;
   const { entries } = releases.running;
   const removed = undoChanges
     .filter(({ kind, action }) => kind === "service" && action === "removed")
     .map(({ name }) => name);
-  if (entries.length === 0 && state === State.ROLLED_BACK && removed.length > 0)
-    return ["All services of the stack were new, so the rollback has removed them."];
-  const changed = changedServices(deployment);
-  if (restores && entries.length > 0) return rollbackLines(entries, deployment);
-  const isAnyGone = changed.some((name) => !removed.includes(name) && !entries.some(({ service }) => service === name));
-  const stopped = entries.filter(({ service }) => failed.stopped.includes(service));
-  const started = entries.filter((entry) => !stopped.includes(entry));
-  const ofStopped = stopped.length > 0 ? [servicesLine(stopped, STOPPED)] : [];
-  if (stopped.length > 0 && started.length === 0) return ofStopped;
-  const all = isAnyGone ? "All remaining services" : stopped.length > 0 ? "All other services" : "All services";
-  const left = isFullyUndone(deployment) ? undefined : { release, service: cause.failure.service, changed };
-  const altered = entries.filter(
-    ({ service }) => changed.includes(service) && failed.withNewSettings.includes(service),
-  );
-  const lines = runningLines(started, left, (version) => {
-    if (!wayBack(failed)?.isRunning) return [`${all} run ${version}.`];
-    // The advice to roll back to the running release would seem pointless without this.
-    const notUndone = state === State.ROLLED_BACK ? [] : ["The deployment as a whole was not rolled back."];
-    if (altered.length === 0) return [`${all} run ${version}.`, ...notUndone];
-    const rest = "newer settings, which stay until you roll back or deploy again";
+  if (entries.length === 0) {
+    return state === State.ROLLED_BACK && removed.length > 0
+      ? ["All services of the stack were new, so the rollback has removed them."]
+      : ["No service of the stack is left."];
+  }
+  const stopped = entries.map(({ service }) => service).filter((service) => failed.stopped.includes(service));
+  const started = entries.filter(({ service }) => !stopped.includes(service));
+  const [number = 0, ...others] = new Set(started.flatMap(({ numbers }) => numbers));
+  const isUniform = started.length > 0 && others.length === 0 && !started.some(({ isDown }) => isDown);
+  const isEarlier = isFullyUndone(deployment) || number === 0 || number !== release;
+  if (isUniform && isEarlier && !restores && !(hasUndoFailedMidway(deployment) && removed.length > 0)) {
+    const isGone = (name: string): boolean => !removed.includes(name) && !entries.some((one) => one.service === name);
+    const which = changedServices(deployment).some(isGone) ? "remaining " : stopped.length > 0 ? "other " : "";
     return [
-      `The running tasks are still those of ${version}.`,
-      servicesLine(altered, [`already has ${rest}`, `already have ${rest}`]),
-      "A task that restarts may get those settings.",
+      ...(stopped.length > 0 ? [sentenceAbout(stopped, STOPPED)] : []),
+      ...earlierReleaseLines(failed, `All ${which}services`, releasesText([number])),
     ];
-  });
-  const isRemovalUntold = hasUndoFailedMidway(deployment) && removed.length > 0;
+  }
+  return stateList([
+    ...serviceStates(deployment, started),
+    ...stopped.map((service) => ({ service, predicate: STOPPED })),
+    ...removed.map((service) => ({ service, predicate: REMOVED })),
+  ]);
+}
+
+/** Words the case that all tasks are those of one earlier release. */
+function earlierReleaseLines(failed: FailedDeployment, all: string, version: string): readonly string[] {
+  const { deployment, withNewSettings } = failed;
+  if (!wayBack(failed)?.isRunning) return [`${all} run ${version}.`];
+  // The advice to roll back to the running release would seem pointless without an explanation.
+  const altered = changedServices(deployment).filter((service) => withNewSettings.includes(service));
+  if (altered.length === 0) {
+    const notUndone = deployment.state === State.ROLLED_BACK ? [] : ["The deployment as a whole was not rolled back."];
+    return [`${all} run ${version}.`, ...notUndone];
+  }
+  const rest = "newer settings, which stay until you roll back or deploy again";
   return [
-    ...ofStopped,
-    ...lines,
-    ...(isRemovalUntold ? [`The rollback has removed the new ${servicesText(removed)}.`] : []),
+    `The running tasks are still those of ${version}.`,
+    sentenceAbout([...new Set(altered)], [`already has ${rest}`, `already have ${rest}`]),
+    "A task that restarts may get those settings.",
   ];
 }
 
@@ -189,32 +193,6 @@ function earlierFailureLines(failed: FailedDeployment): readonly string[] {
   return passed.length > 0 ? [`The earlier ${releasesText(passed.sort((a, b) => a - b))} did not succeed either.`] : [];
 }
 
-/** Says how far a rollback by hand has come. The number under which it is recorded would only confuse. */
-function rollbackLines(entries: readonly RunningReleases_Entry[], deployment: Deployment): readonly string[] {
-  const { release, restores } = deployment;
-  const changed = changedServices(deployment);
-  const outcomeOf = ({ service, numbers, isDown }: RunningReleases_Entry): Predicate => {
-    if (isDown) return DOWN;
-    const shown = [...new Set(numbers.map((number) => (number > 0 && number === release ? restores : number)))];
-    const releases = `${shown.length > 1 ? "a mix of " : ""}${releasesText(shown)}`;
-    if (changed.includes(service))
-      return [`was updated, and now runs ${releases}`, `were updated, and now run ${releases}`];
-    if (numbers.includes(release)) return ["was not changed", "were not changed"];
-    return [`was not changed, and still runs ${releases}`, `were not changed, and still run ${releases}`];
-  };
-  const changedFirst = entries.toSorted(
-    (a, b) => Number(changed.includes(b.service)) - Number(changed.includes(a.service)),
-  );
-  return [...Map.groupBy(changedFirst, (one) => outcomeOf(one)[0]).values()].map((alike) =>
-    servicesLine(alike, outcomeOf(alike[0]!)),
-  );
-}
-
-function servicesLine(alike: readonly RunningReleases_Entry[], [ofOne, ofSeveral]: Predicate): string {
-  const names = firstFew(alike.map(({ service }) => service).sort(), MAX_NAMED_SERVICES);
-  return alike.length > 1 ? `The services ${names} ${ofSeveral}.` : `The service ${names} ${ofOne}.`;
-}
-
 /** Says what a rollback by hand does to the services that the automatic one has spared. */
 function keptLines(failed: FailedDeployment): readonly string[] {
   const back = wayBack(failed);
@@ -223,62 +201,10 @@ function keptLines(failed: FailedDeployment): readonly string[] {
   const byEffect = Map.groupBy(failed.deployment.kept?.names ?? [], (name) =>
     target.services.some((one) => one.name === name) ? "rolls back" : "removes",
   );
-  const effects = [...byEffect].map(([effect, names]) => `${effect} ${firstFew(names, MAX_NAMED_SERVICES)}`);
+  const effects = [...byEffect].map(([effect, names]) => `${effect} ${nameList(names)}`);
   return effects.length > 0
     ? [`If you accept this risk, use "tsctl stack rollback", which ${effects.join(" and ")}.`]
     : [];
-}
-
-/**
- * Says which release each service runs.
- * @param failed the release that was not rolled back, the service that has made it fail, which may be empty, and the
- * services that the deployment has changed
- * @param allRun words the case that all services run one version
- */
-export function runningLines(
-  entries: readonly RunningReleases_Entry[],
-  failed?: { readonly release: number | undefined; readonly service: string; readonly changed?: readonly string[] },
-  allRun = (version: string): readonly string[] => [`All services run ${version}.`],
-): readonly string[] {
-  if (entries.length === 0) return ["No service of the stack is left."];
-  const isNew = (number: number): boolean => number > 0 && number === failed?.release;
-  // A release also records the services that its deployment has left as other clients made them.
-  const isUntouched = (service: string, number: number): boolean =>
-    isNew(number) && service !== failed?.service && failed?.changed?.includes(service) === false;
-  // A job that has failed, or a server that nobody can reach, does not count as down.
-  const isPlain = ({ service, numbers, isDown }: RunningReleases_Entry): boolean =>
-    numbers.length === 1 &&
-    !isDown &&
-    !(service === failed?.service && isNew(numbers[0]!)) &&
-    !isUntouched(service, numbers[0]!);
-  const byRelease = [...Map.groupBy(entries.filter(isPlain), ({ numbers }) => numbers[0]!)].sort(([a], [b]) => a - b);
-  const versionText = (number: number): string => `${isNew(number) ? "the new " : ""}${releasesText([number])}`;
-  if (byRelease.length === 1 && entries.every(isPlain)) return allRun(versionText(byRelease[0]![0]));
-  const down = entries.filter(({ isDown }) => isDown);
-  return [
-    ...byRelease.map(([number, alike]) =>
-      servicesLine(alike, [`runs ${versionText(number)}`, `run ${versionText(number)}`]),
-    ),
-    ...entries
-      .filter((one) => !isPlain(one) && !one.isDown)
-      .map(({ service, numbers }) => {
-        const releases = releasesText(numbers);
-        if (numbers.length === 1 && isUntouched(service, numbers[0]!))
-          return `The service ${service} runs the same version as before ${releases}.`;
-        if (numbers.length === 1) return `The service ${service} is left at the failed ${releases}.`;
-        const since = failed?.changed?.includes(service) === false ? ", as it did before this deployment" : "";
-        return `The service ${service} runs a mix of ${releases}${since}.`;
-      }),
-    ...(down.length > 0 ? [servicesLine(down, DOWN)] : []),
-  ];
-}
-
-function releasesText(numbers: readonly number[]): string {
-  const known = numbers.filter((number) => number > 0);
-  const ofReleases = known.length > 0 ? [`release${known.length > 1 ? "s" : ""} ${known.join(" and ")}`] : [];
-  return [...ofReleases, ...(known.length < numbers.length ? ["a version that belongs to no release"] : [])].join(
-    " and ",
-  );
 }
 
 /** COMPAT(0.6.0): its leader does not tell which release a task belongs to. */

@@ -1,0 +1,110 @@
+/** Says what a failed deployment has done to each service, and which release the service runs. This module is pure. */
+import { type Deployment, Deployment_State as State } from "../../../api/generated/tswarm/v1/deployments.js";
+import type { RunningReleases_Entry as Entry } from "../../../api/generated/tswarm/v1/releases.js";
+import { readUpdateFailure } from "../../../model/status/update-report.js";
+import { firstFew } from "../../../model/text/format.js";
+
+const MAX_NAMED_SERVICES = 20;
+
+export type Predicate = readonly [ofOne: string, ofSeveral: string];
+
+export interface ServiceState {
+  readonly service: string;
+  readonly predicate: Predicate;
+}
+
+const DOWN: Predicate = ["is down (no running task)", "are down (no running task)"];
+const UNCHANGED: Predicate = ["was not changed", "were not changed"];
+export const STOPPED: Predicate = [
+  'is down (no running task), because "tsctl stop" had stopped it before this deployment',
+  'are down (no running task), because "tsctl stop" had stopped them before this deployment',
+];
+export const REMOVED: Predicate = [
+  "was new, and the rollback has removed it",
+  "were new, and the rollback has removed them",
+];
+
+/** Names the services that the deployment has created, updated or stopped. */
+export function changedServices({ changes }: Deployment): readonly string[] {
+  return changes.filter(({ kind, action }) => kind === "service" && action !== "removed").map(({ name }) => name);
+}
+
+/** Returns the state of each service: first the one that has failed, then those that the deployment has changed. */
+export function serviceStates(deployment: Deployment, entries: readonly Entry[]): readonly ServiceState[] {
+  const changed = changedServices(deployment);
+  const rank = ({ service }: Entry): number =>
+    service === deployment.failure?.service ? 0 : changed.includes(service) ? 1 : 2;
+  const describe = deployment.restores ? afterManualRollback : afterRelease;
+  return entries
+    .toSorted((one, other) => rank(one) - rank(other))
+    .map((entry) => ({
+      service: entry.service,
+      predicate: entry.isDown ? DOWN : describe(deployment, entry, changed.includes(entry.service)),
+    }));
+}
+
+/** Returns a sentence if all services are in the same state, and otherwise a list with one item for each state. */
+export function stateList(states: readonly ServiceState[]): readonly string[] {
+  const groups = [...Map.groupBy(states, ({ predicate }) => predicate[0]).values()];
+  if (groups.length === 1) return [sentenceAbout(namesOf(states), states[0]!.predicate)];
+  return [
+    "The state of the services:",
+    ...groups.map((alike) => `- ${nameList(namesOf(alike))} ${alike[0]!.predicate[alike.length > 1 ? 1 : 0]}.`),
+  ];
+}
+
+export function sentenceAbout(services: readonly string[], [ofOne, ofSeveral]: Predicate): string {
+  const names = nameList(services);
+  return services.length > 1 ? `The services ${names} ${ofSeveral}.` : `The service ${names} ${ofOne}.`;
+}
+
+export function nameList(services: readonly string[]): string {
+  return firstFew(services.toSorted(), MAX_NAMED_SERVICES);
+}
+
+export function releasesText(numbers: readonly number[]): string {
+  const known = numbers.filter((number) => number > 0);
+  const ofReleases = known.length > 0 ? [`release${known.length > 1 ? "s" : ""} ${known.join(" and ")}`] : [];
+  const ofOthers = known.length < numbers.length ? ["a version that belongs to no release"] : [];
+  return [...ofReleases, ...ofOthers].join(" and ");
+}
+
+function namesOf(states: readonly ServiceState[]): readonly string[] {
+  return states.map(({ service }) => service);
+}
+
+function mixText(numbers: readonly number[]): string {
+  return `${numbers.length > 1 ? "a mix of " : ""}${releasesText(numbers)}`;
+}
+
+function running(participle: string, numbers: readonly number[]): Predicate {
+  return [`was ${participle}, and runs ${mixText(numbers)}`, `were ${participle}, and run ${mixText(numbers)}`];
+}
+
+function afterRelease(deployment: Deployment, { service, numbers }: Entry, isChanged: boolean): Predicate {
+  const { release, state, failure, undoChanges } = deployment;
+  const hasFailed = service === failure?.service;
+  const hasNew = release > 0 && numbers.includes(release);
+  if (hasNew && numbers.length === 1) {
+    // A job that has failed, or a server that nobody can reach, does not count as down.
+    if (hasFailed) return [`is left at the failed release ${release}`, `are left at the failed release ${release}`];
+    // A release also records the services that its deployment has left as other clients made them.
+    const version = isChanged ? `the new release ${release}` : `the same version as before release ${release}`;
+    return [`runs ${version}`, `run ${version}`];
+  }
+  if (!isChanged) return running("not changed", numbers);
+  if (hasNew) return running(state === State.ROLLED_BACK ? "partly rolled back" : "partly updated", numbers);
+  const isUndone =
+    undoChanges.some(({ kind, name }) => kind === "service" && name === service) ||
+    (hasFailed && readUpdateFailure(failure).kind === "rolled-back");
+  if (isUndone) return running("rolled back", numbers);
+  return [`runs ${mixText(numbers)}`, `run ${mixText(numbers)}`];
+}
+
+/** The number under which a rollback by hand is recorded would only confuse, so it is shown as the restored one. */
+function afterManualRollback({ release, restores }: Deployment, { numbers }: Entry, isChanged: boolean): Predicate {
+  const shown = [...new Set(numbers.map((number) => (number > 0 && number === release ? restores : number)))];
+  if (isChanged && shown.includes(restores))
+    return running(shown.length > 1 ? "partly rolled back" : "rolled back", shown);
+  return numbers.includes(release) || shown.includes(restores) ? UNCHANGED : running("not rolled back", shown);
+}
