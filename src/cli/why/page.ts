@@ -2,7 +2,13 @@
 
 import { utcText } from "../../api/time.js";
 import { isLeaderless, observerOf, seenFindings } from "../../diagnosis/cluster/without-leader.js";
-import type { Explanation, PastEvent, TaskOutput, Unanswered } from "../../diagnosis/explain/explanation.js";
+import type {
+  Explanation,
+  PastEvent,
+  TaskOutput,
+  Unanswered,
+  WordedFinding,
+} from "../../diagnosis/explain/explanation.js";
 import { clusterRefusalLines } from "../../diagnosis/ingress/refusal-findings.js";
 import { routesOf } from "../../diagnosis/ingress/routes.js";
 import { causeWithOutput, type Subject, type WordedProblem } from "../../diagnosis/problem.js";
@@ -41,10 +47,7 @@ export function explanationPage(explanation: Explanation, nowMs: number): string
   return page([
     wrapped(`${capital(nounOf(subject))} ${subject.name}: ${summary}.${calm}`),
     ...problems.map((problem) => problemLines(problem, problem === logged ? explanation : NO_LOGS, nowMs, title)),
-    section(
-      problems.length > 0 ? "What the cluster knows" : "",
-      columns(findings.map(({ source, text }, at) => [findings[at - 1]?.source === source ? "" : source, text])),
-    ),
+    section(problems.length > 0 ? "What the cluster knows" : "", findingLines(findings)),
     section("History", historyLines(verdict === "ok" ? history.slice(-HEALTHY_EVENTS) : history, nowMs)),
     ...logSections(explanation, nowMs),
     unansweredLines(unanswered),
@@ -122,6 +125,16 @@ function problemLines(
   ];
 }
 
+function findingLines(findings: readonly WordedFinding[]): readonly string[] {
+  return columns(
+    findings.map(({ source, text, isDetail }, at) => [
+      findings[at - 1]?.source === source ? "" : source,
+      text,
+      isDetail ? "- " : "",
+    ]),
+  );
+}
+
 function historyLines(history: readonly PastEvent[], nowMs: number): readonly string[] {
   return columns(
     history.map(({ timeMs, message, author }) => [
@@ -131,9 +144,9 @@ function historyLines(history: readonly PastEvent[], nowMs: number): readonly st
   );
 }
 
-function columns(rows: readonly (readonly [label: string, text: string])[]): readonly string[] {
+function columns(rows: readonly (readonly [label: string, text: string, mark?: string])[]): readonly string[] {
   const width = Math.max(0, ...rows.map(([label]) => label.length));
-  return rows.flatMap(([label, text]) => indented(text, `  ${label.padEnd(width)}  `));
+  return rows.flatMap(([label, text, mark = ""]) => indented(text, `  ${label.padEnd(width)}  ${mark}`));
 }
 
 function section(title: string, lines: readonly string[]): readonly string[] {
@@ -167,6 +180,7 @@ export function explanationJson(explanation: Explanation): Record<string, unknow
   return {
     ...explanation,
     problems: explanation.problems.map(problemJson),
+    findings: explanation.findings.map(({ isDetail: _, ...rest }) => rest),
     history: explanation.history.map(withTime),
     logs: logs ? withoutExcerpt(logs) : null,
     firstFailure: firstFailure ? withTime(withoutExcerpt(firstFailure)) : null,

@@ -12,7 +12,7 @@ import { deploymentAccounts } from "../stacks/deployment-summaries.js";
 import { unfinishedStarts } from "../stacks/release-problems.js";
 import { isStack, schemaMigrationNotes, servicesOfStack, wayBackOf } from "../stacks/stacks.js";
 import type { Description } from "./description.js";
-import { findingOf } from "./explanation.js";
+import { DETAIL, findingOf } from "./explanation.js";
 
 /** @throws NotFoundError */
 export function describeStack(snapshot: ClusterSnapshot, stack: string, nowMs: number): Description {
@@ -38,9 +38,10 @@ export function describeStack(snapshot: ClusterSnapshot, stack: string, nowMs: n
         : "it has no service") + news,
     problems: problems.length > 0 || open ? problems : unfinishedStarts(snapshot, stack),
     findings: [
-      ...accounts.flatMap(({ title, details, isWrong }) =>
-        [title, ...details].map((text) => findingOf("deployments", "deployment", text, isWrong)),
-      ),
+      ...accounts.flatMap(({ title, details, isWrong }) => [
+        findingOf("deployments", "deployment", title, isWrong),
+        ...details.map((text) => findingOf("deployments", DETAIL, text, isWrong)),
+      ]),
       ...schemaMigrationNotes(wayBackOf(snapshot, stack)).map((text) => findingOf("deployments", "schema", text)),
     ],
     isChanging: open !== undefined || settled.length < services.length,

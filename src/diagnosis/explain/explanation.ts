@@ -32,11 +32,16 @@ export type FindingSource = (typeof FINDING_SOURCES)[number];
 /** What one part of the cluster has recorded about an object. Advice comes with the problems, so it has none. */
 export type SourceFinding = Finding<FindingSource>;
 
+/** The code of a finding that says more about the last finding with another code. */
+export const DETAIL = "detail";
+
 /** A finding as it is shown. Its keys are documented and must not change. */
 export interface WordedFinding {
   readonly source: FindingSource;
   readonly isWrong: boolean;
   readonly text: string;
+  /** Only for the layout of a page, so JSON leaves it out. */
+  readonly isDetail?: true;
 }
 
 export function findingOf(source: FindingSource, code: string, message: Phrase, isWrong = false): SourceFinding {
@@ -49,7 +54,8 @@ export function wrongFirst(findings: readonly SourceFinding[]): readonly SourceF
 }
 
 export function wordedFinding(finding: SourceFinding): WordedFinding {
-  return { source: finding.subject, isWrong: finding.level === "error", text: wordsOf(finding).text };
+  const worded = { source: finding.subject, isWrong: finding.level === "error", text: wordsOf(finding).text };
+  return finding.code === DETAIL ? { ...worded, isDetail: true } : worded;
 }
 
 export interface PastEvent {

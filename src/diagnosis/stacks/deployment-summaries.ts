@@ -63,14 +63,17 @@ export function deploymentAccounts(
   );
   return entries
     .slice(Math.max(0, last))
-    .map((entry, at) => accountOf(snapshot, entry, nowMs, at > 0))
+    .map((entry, at, shown) => {
+      const unnumbered = at === 0 ? "the" : at === shown.length - 1 ? "the latest" : "another";
+      return accountOf(snapshot, entry, nowMs, `${unnumbered} deployment`);
+    })
     .reverse();
 }
 
-function accountOf(snapshot: ClusterSnapshot, entry: Entry, nowMs: number, isLater: boolean): DeploymentAccount {
+/** @param unnumbered names a deployment that has recorded no release */
+function accountOf(snapshot: ClusterSnapshot, entry: Entry, nowMs: number, unnumbered: string): DeploymentAccount {
   const deployment = entry.deployment!;
   const { id, author, time, release, restores, blocker, undoFailure, undoNotes } = deployment;
-  const unnumbered = isLater ? "a newer deployment" : "the deployment";
   const ofRelease = release ? `the deployment of release ${release}` : unnumbered;
   const what = restores ? `the rollback to release ${restores}` : ofRelease;
   const age = humanDuration(Math.max(1000, nowMs - timestampMs(time)));
