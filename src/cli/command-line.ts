@@ -186,7 +186,6 @@ function report(error: unknown, terminal: Terminal): number {
     printMessage(terminal, error instanceof DetailedError ? error.parts() : error.message);
     return error instanceof CommandError ? error.exitCode : ExitCode.failure;
   }
-  // An unexpected error is a bug of tsctl, so the stack is printed.
-  terminal.writeError(`tsctl: ${stackOf(error)}\n`);
+  terminal.writeError(`tsctl: ${stackOf(error)}\n\n  This is a bug in tsctl. Please report it with this output.\n`);
   return ExitCode.failure;
 }

@@ -26,9 +26,9 @@ export function heldRemovalText({ name, stack }: HeldService): string {
 
 /** Names a hold and the ways out of it. @param outcome what has become of the request, such as "nothing was changed" */
 export function holdText({ name, stack, isOfProject }: HeldService, outcome: string): string {
-  const release = `to end the hold and accept the old settings, run "${tsctl("recovery release", stack || name)}"`;
+  const release = `to end the hold with the recovered settings, run "${tsctl("recovery release", stack || name)}"`;
   const deploy =
     stack &&
-    `a deployment of your newest files with "tsctl ${isOfProject ? "up" : "stack deploy"}" ends the hold and keeps your newest settings; `;
-  return `${outcome}, because service ${name} has been on hold since the cluster was recovered; the recovery brought back old settings, and the service may be running with newer ones; tswarm therefore does not change or remove its tasks until you end the hold; ${deploy}${release}; to see the details, run "tsctl why"`;
+    `you can also end the hold by deploying your current files with "tsctl ${isOfProject ? "up" : "stack deploy"}"; `;
+  return `${outcome}, because service ${name} has been on hold since the cluster was recovered; the recovered settings may be out of date, so tswarm leaves the running tasks of the service alone until you end the hold; ${deploy}${release}; to see the details, run "tsctl why"`;
 }

@@ -212,8 +212,8 @@ export function rememberCallContext(context: CallContext): void {
 export function statusOf(error: unknown, path: string, log: DefectLog): FailureStatus {
   if (error instanceof StatusError) {
     const { code, message } = error;
-    // The message about an invalid argument may quote it, and it may be a token or an environment value.
-    log.debug?.(`RPC ${path} failed: ${status[code]}${code === status.INVALID_ARGUMENT ? "" : `: ${message}`}`);
+    const hidden = " (only the caller is told the reason, which may quote a token or a password)";
+    log.debug?.(`RPC ${path} failed: ${status[code]}${code === status.INVALID_ARGUMENT ? hidden : `: ${message}`}`);
     return failureStatus(error);
   }
   const text = error instanceof Error ? error.message : String(error);

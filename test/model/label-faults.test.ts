@@ -90,7 +90,7 @@ const WRONG_NAMES: readonly (readonly [LabelPlace, name: string, "warned" | "ref
   ["service", "\u{e0020}tswarm.allow-to", "refused", '^label "\\\\udb40\\\\udc20tswarm.*'],
   ["service", "-\u00a0tswarm.allow-to", "refused", "write tswarm.allow-to"],
   ["service", "“tswarm.http.routes.api.allow", "refused", "write tswarm.http.routes.api.allow"],
-  ["container", "“tswarm.publish-on”", "refused", `write tswarm.publish-on ${ON_SERVICE}`],
+  ["container", "“tswarm.publish-on”", "refused", `write tswarm.publish-on, and set it ${ON_SERVICE}`],
   ["service", "\u00a0tswarm.allow_from", "refused", "did you mean tswarm.allow-from\\?"],
   ["service", "\u00a0tswarm.deny-from", "refused", "allowed destinations in tswarm.allow-to"],
   ["service", "\u00a0tswarm.backup.schedule", "warned", "write tswarm.backup.schedule"],

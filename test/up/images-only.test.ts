@@ -133,7 +133,9 @@ test("a certificate's content in place of its path is not printed", async (t) =>
   const elsewhere = await expectStatus(t, "127.0.0.1:1", ["secret", "create", "ci", pem], 2);
   t.regex(elsewhere, /^tsctl: an argument is the content of a PEM file; give the path of the file instead; [^\n]+\n$/);
   const asName = await expectStatus(t, "127.0.0.1:1", ["secret", "create", "ci", "--", pem], 2);
-  t.regex(asName, /BEGIN PRIVATE KEY-----…-----END/);
+  t.regex(asName, /^tsctl: the argument must be the path of a file, not its content\n/);
+  const asValue = await expectStatus(t, "127.0.0.1:1", ["service", "create", `--env-file=${pem}`, "web:1"], 2);
+  t.regex(asValue, /BEGIN PRIVATE KEY-----…-----END/);
 });
 
 test("a stopped service gets its image, and stays stopped", async (t) => {

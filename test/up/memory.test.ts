@@ -218,7 +218,7 @@ test("stack deploy applies the :ro and the logging that 0.5.0 lost only with a f
   }));
   t.regex(
     await deploy(files, 1),
-    /would get logging options .*\(max-size\).* tswarm 0.5.0 dropped the options .* \S+override.yaml:1, write "logging: !override"/s,
+    /would get new logging options \(max-size\).* tswarm 0.5.0 used only those of the last file.* \S+override.yaml:1, write "logging: !override"/s,
   );
   await deploy(`${files} --accept-overrides`);
   const { spec } = service();

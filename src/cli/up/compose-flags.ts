@@ -111,7 +111,7 @@ const BY_COMMAND: Readonly<Record<string, Answers>> = {
     ...each("--env-from-file", unsupported("set env_file for the service in an override file, or use -e NAME=VALUE")),
     ...each(
       "--use-aliases",
-      'the task of "tsctl run" never gets traffic that is sent to its service; to start tasks that get this traffic, use "tsctl up SERVICE"',
+      'this flag is not supported; a container that "tsctl run" starts cannot be reached by the name of its service; to start containers that can, run "tsctl up SERVICE"',
     ),
     ...each("--name", 'the task of "tsctl run" is always named SERVICE.run.ID; leave this flag out'),
     ...each(

@@ -26,6 +26,11 @@ export async function readBytes(
       chunks.push(bytes);
     }
   } catch (error) {
+    // The logs of pipelines must not get a secret that was given in place of its file.
+    if (/\n|^-----BEGIN /.test(path))
+      throw new UsageError(
+        `${prefix}the argument must be the path of a file, not its content; to pass the content, pipe it to tsctl and give "-" as the path`,
+      );
     throw new UsageError(`${prefix}cannot read ${name}: ${(error as Error).message}`);
   }
   if (length > maxBytes) throw new UsageError(`${prefix}the content of ${name} is longer than ${maxBytes} bytes`);

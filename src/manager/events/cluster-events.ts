@@ -23,7 +23,7 @@ export function clusterUpdate(before: Cluster, cluster: Cluster): NewEvent | und
   const phrases = [
     rootText(before, cluster),
     ...rotated.map(({ field }) => `${field} rotated`),
-    ...clients.map(({ field, after }) => `${field} ${after === "" ? "revoked" : "issued"}`),
+    ...clients.map(({ field, after }) => `${field} was ${after === "" ? "revoked" : "issued"}`),
     settings.length > 0 && `cluster updated${changesText(settings)}`,
   ].filter((phrase) => phrase);
   if (phrases.length === 0) return undefined;

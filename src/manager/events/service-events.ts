@@ -118,8 +118,9 @@ export function serviceUpdate(
   const isProgress = !isRequested && isNewState;
   let text = ` updated${changesText(changes) || " without changes"}`;
   if (isProgress) text = `: ${statusText(before, service, read)}`;
-  else if (note !== "")
-    text = ` ${note.replace("rollback", `${isUndo ? "is being " : ""}rolled back`)}${changesText(changes)}`;
+  else if (isUndo)
+    text = ` ${note.replace("rollback", "is being rolled back")}${changesText(changes, "; the rollback changes ")}`;
+  else if (note !== "") text = ` ${note.replace("rollback", "rolled back")}${changesText(changes)}`;
   else if (isNewRun && changes.length === 0) text = " runs again";
   const { attributes, ...plain } = event(service, "update", text);
   const facts = changedFacts(serviceFacts(shown(before)), serviceFacts(shown(service)));

@@ -37,13 +37,13 @@ export function clippedChanges(changes: readonly FieldChange[]): readonly FieldC
 }
 
 /** Returns ": image nginx:1 → nginx:2, env LEVEL", or nothing without changes. */
-export function changesText(changes: readonly FieldChange[]): string {
+export function changesText(changes: readonly FieldChange[], lead = ": "): string {
   if (changes.length === 0) return "";
   const named = changes.slice(0, MAX_NAMED_FIELDS).map(({ field, before, after }) => {
     return PLAIN_FIELDS.has(field) ? `${field} ${before || "none"} → ${after || "none"}` : field;
   });
   const more = changes.length - named.length;
-  return `: ${named.join(", ")}${more > 0 ? ` and ${more} more` : ""}`;
+  return `${lead}${named.join(", ")}${more > 0 ? ` and ${more} more` : ""}`;
 }
 
 /** Removes a task's environment values, options and secrets from an error, which may quote the task's output or its mounts. @param more other values */

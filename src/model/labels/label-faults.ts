@@ -99,7 +99,7 @@ function pastedFault([place, name]: PlacedLabel, known: readonly Label[]): Label
   const mistake = "pasted-name";
   const label = declarationOf(plain, known);
   if (label) {
-    const where = label.places.includes(place) ? "" : ` on the ${whereOf(label)}`;
+    const where = label.places.includes(place) ? "" : `, and set it on the ${whereOf(label)}`;
     const isRefused = label.restrictsAccess === true || unknownFault(place, name, known)?.isRefused === true;
     return { text: `${problem}; write ${bare(plain)}${where}`, isRefused, mistake, ...accessOf(label) };
   }

@@ -71,7 +71,7 @@ function loggingText(present: ServiceSpec, wanted: ServiceSpec, position: string
   const has = present.task?.logDriver?.options ?? {};
   const added = Object.keys(wanted.task?.logDriver?.options ?? {}).filter((option) => !Object.hasOwn(has, option));
   const named = added.length > 0 ? ` (${shortList(added)})` : "";
-  return `service ${nameOf({ spec: wanted })} would get logging options that it does not have today${named}; several of your Compose files set "logging" for this service; tswarm 0.5.0 dropped the options of the earlier files by mistake, and this version applies them; to accept the options, add ${OVERRIDES_FLAG}; to use only the options in ${position}, write "logging: !override" there`;
+  return `service ${nameOf({ spec: wanted })} was not deployed, because it would get new logging options${named}; several of your Compose files set "logging" for this service; tswarm now merges these settings, as Compose does, while tswarm 0.5.0 used only those of the last file; to accept the options, add ${OVERRIDES_FLAG}; to use only the options in ${position}, write "logging: !override" there`;
 }
 
 /** The fields that a deployment rewrites, so that a service's own cannot be compared with what the files gave. */

@@ -44,7 +44,7 @@ export function ignoredKeys(
         service: wanted.name,
         key,
         warning: refusal
-          ? `${refusal}; this is only a warning, because service ${name} is already deployed without ${key}, and keeps running that way`
+          ? `${refusal}; service ${name} is already deployed without ${key}, and keeps running that way`
           : `service ${name} keeps running without ${key}, although the Compose file sets that key; earlier deployments ignored the key, so it is not applied to the existing service unless you ask; to apply the key, deploy again with ${APPLY_FLAG}, which replaces the service's tasks`,
       }));
   });

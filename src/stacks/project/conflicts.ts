@@ -102,9 +102,7 @@ function conflictText(followed: FollowedFiles, paths: readonly string[]): string
     return `your ${shortList(names)} differs from the version on node ${nodeName}; the application may have changed it there; ${each}add --keep ${first} to keep the node's version, or ${replace}`;
   }
   const copy = `tsctl cp ${quote(`${use.service.name}:${posix.join(use.mount.target, paths[0]!)}`)} ${first}`;
-  const before = isDeployed
-    ? ""
-    : `copy it from a running task; the service has none now, so undo your edit of ${first} and run "tsctl up"; then `;
+  const before = isDeployed ? "" : `undo your edit of ${first}, start the service with "tsctl up", and then `;
   const [was, repeat] = names.length > 1 ? ["were", "; do one of these for each file"] : ["was", ""];
   return `${shortList(names)} ${was} changed both in your project folder and inside service ${use.service.name}; to keep the service's version, ${before}run "${copy}"; to overwrite the service's version with yours, add --follow ${first} (a copy is saved)${repeat}`;
 }

@@ -162,11 +162,11 @@ const CASES: readonly (readonly [title: string, steps: readonly Step[], ...event
     [cluster, clusterHas({ rootCa: rootCa({ rootRotation: { caCert: Buffer.from("c") } }) })],
     "update: root CA rotation started",
   ],
-  ["alice issues a certificate", [cluster, clusterLabels(CLIENT)], "update: client certificate ci issued"],
+  ["alice issues a certificate", [cluster, clusterLabels(CLIENT)], "update: client certificate ci was issued"],
   [
     "alice revokes a certificate and creates a token",
     [cluster, clusterLabels(CLIENT), clusterLabels({ "tswarm.dashboard-token.ops": "swordfish viewer 2030" })],
-    "update: dashboard token ops issued; client certificate ci revoked",
+    "update: dashboard token ops was issued; client certificate ci was revoked",
   ],
   [
     "alice changes a setting",

@@ -84,7 +84,7 @@ test("the author of a change is its user or its certificate, through whichever m
       [withAuthor(batched, { kind: "user", name: "bob" }), `bob on ${node}`],
       [withAuthor(connect(t, host, { tls }), { kind: "user", name: "bob" }), `certificate ci${host.number}`],
     ];
-    expected.push(`client certificate ci${host.number} issued by a client on ${node}`);
+    expected.push(`client certificate ci${host.number} was issued by a client on ${node}`);
     for (const [connection, author] of callers) {
       const name = `c${expected.length}`;
       await connection.call(ControlService.createConfig, configNamed(name));
@@ -165,7 +165,7 @@ test("a read-only client follows the events through a compaction, and sees no re
   const request = HistoryEventsRequest.fromPartial({ follow: true, last: 1 });
   const stream = reader.stream(HistoryService.events, request, end.signal)[Symbol.asyncIterator]();
   const { value: kept } = await stream.next();
-  t.like(kept, { caughtUp: true, keptSince: undefined, events: [{ message: "client certificate viewer issued" }] });
+  t.like(kept, { caughtUp: true, keptSince: undefined, events: [{ message: "client certificate viewer was issued" }] });
   const entries = ["resource", "service"].map((kind) => ({ kind, action: 7 }));
   const watch = reader
     .stream(WatchService.watch, WatchRequest.fromPartial({ entries }), end.signal)
