@@ -114,7 +114,7 @@ export function alternativeToComposeFlag(args: readonly string[], option: string
   if (command === "config" && CONFIG_SUBCOMMANDS.includes(next)) return undefined;
   if (CLUSTER_WIDE.includes(command) && PROJECT_FLAG.test(flag) && !(command === "version" && args[0] === command))
     return command === "exec" || command === "cp"
-      ? `"tsctl ${command}" does not have this flag; to name a service of a Compose project, use the service's full name, such as shop_web; to select the project instead, set the environment variable COMPOSE_PROJECT_NAME or COMPOSE_FILE`
+      ? `"tsctl ${command}" does not have this flag; leave the flag out, and give the service's full name, such as shop_web; for the short name to work, select the project with the environment variable COMPOSE_PROJECT_NAME or COMPOSE_FILE`
       : `"tsctl ${command}" does not read Compose files; leave this flag out`;
   const isOfCompose = [...PROJECT_COMMANDS, ...CLUSTER_WIDE, "run", "config"].includes(command);
   return isOfCompose ? answerToComposeFlag(command, flag) : undefined;

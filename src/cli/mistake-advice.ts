@@ -48,7 +48,7 @@ const PLAIN_WORDS: readonly (readonly [RegExp, string])[] = [
   ],
   [
     /(volume \S+) would share a node with another member of its service \((node \S+) has ((?:[^()]|\([^()]*\))*)\)/g,
-    "no other node can take $1 ($2 already has the replica $3); tswarm keeps the replicas of a service on separate nodes, so that one failed node cannot destroy the data of two replicas",
+    "no other node can take $1; $2 already runs $3, another replica of the service that uses this volume; tswarm keeps the replicas of a service on separate nodes, so that one failed node cannot destroy the data of two replicas",
   ],
   [
     /(?<=^|^nothing was changed: |^(?:nothing was changed: )?service \S+: )(service|network|secret|config) ([0-9a-z]{25}) not found(?=$|; )/,

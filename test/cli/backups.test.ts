@@ -90,7 +90,7 @@ const NO_BACKUP: Readonly<Record<string, readonly [BackupRun | Refusal, RegExp]>
   "is cancelled": [run(Phase.FAILED, { isCanceled: true }), /^tsctl: the backup of volume data was cancelled\n$/],
   "is forgotten": [
     new Refusal(Code.NOT_FOUND, "no such run"),
-    /^tsctl: cannot tell whether the operation has finished, .*\(no such run\); before that, the manager last reported that the backup /,
+    /^tsctl: the result of the operation is unknown, .*\(no such run\); the manager's last report was that the backup /,
   ],
 };
 

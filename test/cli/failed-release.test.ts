@@ -54,8 +54,8 @@ const CASES: Readonly<Record<string, Case>> = {
     withNewSettings: ["shop_web"],
     lines: [
       "The running tasks are still those of release 1.",
-      "The service shop_web already has newer settings, which stay until you roll back or deploy again.",
-      "A task that restarts may get those settings.",
+      "However, the settings of the failed deployment are already saved in service shop_web.",
+      "Until you roll back or deploy again, a task that restarts may get those settings.",
     ],
   },
   "a service that has rolled back by itself is not said to store the failed release": {
@@ -68,7 +68,7 @@ const CASES: Readonly<Record<string, Case>> = {
     running: { shop_db: [1], shop_web: [1] },
     stopped: ["shop_db"],
     lines: [
-      'The service shop_db is down (no running task), because "tsctl stop" had stopped it before this deployment.',
+      'The service shop_db is down (no running task), as it was before this deployment, because of "tsctl stop".',
       "All other services run release 1.",
     ],
   },

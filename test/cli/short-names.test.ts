@@ -66,7 +66,7 @@ test("each command takes a short name", async (t) => {
   }
   t.regex(
     (await tsctl("-p shop exec web ls")).stderr,
-    /-p: "tsctl exec" does not have this flag.\s*to name a service of a Compose project, use the service's full name/is,
+    /-p: "tsctl exec" does not have this flag.\s*leave the flag out, and give the service's full name/is,
   );
   t.deepEqual(await tsctl("service logs web"), await tsctl("service logs shop_web"));
 });

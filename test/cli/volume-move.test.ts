@@ -182,7 +182,7 @@ test("--move-volumes leaves a member that could only join a sibling, says so, an
     status: 0,
     stdout: "host1\n",
     stderr:
-      'tsctl: warning: volume rows stays on node host1, because no other node can take volume rows (node host2 already has the replica db.2); tswarm keeps the replicas of a service on separate nodes, so that one failed node cannot destroy the data of two replicas; the task that uses the volume cannot run until host1 is active again; to move the volume anyway, run "tsctl volume move rows --to NODE"\n',
+      'tsctl: warning: volume rows stays on node host1, because no other node can take volume rows; node host2 already runs db.2, another replica of the service that uses this volume; tswarm keeps the replicas of a service on separate nodes, so that one failed node cannot destroy the data of two replicas; the task that uses the volume cannot run until host1 is active again; to move the volume anyway, run "tsctl volume move rows --to NODE"\n',
   });
   t.is(availability(t), Availability.DRAIN);
 });

@@ -78,6 +78,9 @@ test("every manager enforces full and read-only client access, and revocation ta
   t.regex(await tsctl(first, "-s", first.control, "node", "demote", "h2"), /demoted/);
   await until("the context uses the first manager", async () => {
     const text = await tsctl(elsewhere, "service", "ls");
-    return text.includes(`using the manager ${begun.managerAddr}, because tsctl cannot use `) && /\bweb\b/.test(text);
+    return (
+      text.includes(`using the manager ${begun.managerAddr}, because tsctl cannot use the host `) &&
+      /\bweb\b/.test(text)
+    );
   });
 });

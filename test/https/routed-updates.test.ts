@@ -163,7 +163,7 @@ test.serial("a deployment says what it waits for, and its rollback keeps the add
   t.regex(stderr, new RegExp(`0 of 1 tasks updated.*\\(it ${SILENT}, only on 9000/tcp\\)`));
   t.regex(
     stderr,
-    /was rolled back$.*As an exception, service app_web keeps its new label tswarm.publish-on, .* more access\.$/ms,
+    /was rolled back$.*[Ss]ervice app_web keeps its new label tswarm.publish-on despite the rollback, .* stays restricted\.$/ms,
   );
   t.deepEqual(await answers("app"), ["1:8000"]);
   t.regex(await bed().curl(...bed().via("host1"), "http://app.test:8081/"), /^curl: \(7\)/);

@@ -187,7 +187,10 @@ async function loseManagers(bed: Bed): Promise<void> {
   const passesOver = async (reason: string) => {
     const { status, stderr } = await laptop.attempt("tsctl service update --detach --label-add by=$RANDOM web");
     t.is(status, 0, stderr);
-    t.regex(stderr, new RegExp(`^tsctl: using the manager root@host2, because tsctl cannot use root@host1: ${reason}`));
+    t.regex(
+      stderr,
+      new RegExp(`^tsctl: using the manager root@host2, because tsctl cannot use the host root@host1: ${reason}`),
+    );
   };
   const change = "tsctl service update --detach --label-add at=$RANDOM web";
 

@@ -59,7 +59,7 @@ test("a seccomp profile is read from beside the file", (t) => {
 test("a process is told that it gets no rights of containers", (t) => {
   const stack = loadText("services: { web: { x-tswarm-process: true, command: a, privileged: true } }");
   t.deepEqual(stack.warnings, [
-    "these keys of the Compose file have no effect in a cluster: privileged of a process (in web)",
+    "these keys of the Compose file have no effect in a cluster: privileged of a service that runs without a container (in web)",
   ]);
 });
 

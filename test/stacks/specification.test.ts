@@ -341,7 +341,7 @@ services:
   t.is(healthcheck, undefined);
   t.deepEqual(stack.services[0]!.spec.annotations?.labels, { "com.docker.stack.namespace": "shop" });
   t.deepEqual(stack.warnings, [
-    "these keys of the Compose file have no effect in a cluster: read_only of a process (in worker)",
+    "these keys of the Compose file have no effect in a cluster: read_only of a service that runs without a container (in worker)",
   ]);
 });
 

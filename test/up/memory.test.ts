@@ -159,7 +159,7 @@ test("a folder on which no task has run is not missed, unlike one of 0.5.0, of a
   await writePaths(connection, "shop", await findPathsConfig(connection, "shop"), { paths: [unpinned] });
   t.regex(
     oneLine(await up("", 1)),
-    /no longer pinned to node host1, .*\/srv\/shop\/data.*; to pin the data to node host1 again, run "tsctl volume pin \S+ --node host1"/,
+    /on node host1 \(\/srv\/shop\/data\), but is no longer pinned .*; to pin the data to node host1 again, run "tsctl volume pin \S+ --node host1"/,
   );
   await up("--allow-empty-volumes");
 });

@@ -134,7 +134,7 @@ export async function carryOut(
     if (cause) {
       const wasInPlace = display.changes.length === 0 && !changesServices(plan);
       const left = wasInPlace
-        ? "this command only waited for services that were already deployed, and nothing was changed"
+        ? "this command had nothing to change, and only waited for the services to run"
         : leftoversText(stack, display);
       throw new CommandError(`${causeText(cause)}; ${left}`);
     }
@@ -174,7 +174,7 @@ async function stoppedNote(connection: Connection, { stack, origin, handovers }:
   const advice = origin?.restores
     ? "repeat the rollback, or deploy with --prune"
     : `to finish the replacement, deploy again with --prune; to undo the whole deployment, run "tsctl stack rollback ${stack}"`;
-  return `${stopped.length === 1 ? "service" : "services"} ${stopped.map(serviceName).join(", ")} ${stopped.length === 1 ? "stays" : "stay"} stopped; the deployment had stopped ${stopped.length === 1 ? "that service in order to replace it" : "those services in order to replace them"}; ${advice}`;
+  return `${stopped.length === 1 ? "service" : "services"} ${stopped.map(serviceName).join(", ")} ${stopped.length === 1 ? "stays" : "stay"} stopped, because the deployment was in the middle of replacing ${stopped.length === 1 ? "it with a new service" : "them with new services"}; ${advice}`;
 }
 
 /** Reads what runs after a failed deployment. */

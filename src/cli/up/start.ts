@@ -86,7 +86,7 @@ function decide(verb: Verb, one: ProjectService, view: ServiceView | undefined, 
     return replicas === 0
       ? {}
       : {
-          reason: `service ${name} was not started, because it was scaled to 0 earlier; to start it, run "tsctl start ${name}"`,
+          reason: `service ${name} was not started, because it was scaled to 0 earlier; such a service starts only if you name it; to start it, run "tsctl start ${name}"`,
         };
   }
   if (isFinished(view) && !isNamed) return {};

@@ -38,7 +38,7 @@ export async function followOperation<Result>(
     if (interrupt.signal.aborted) throw new CommandError(`stopped waiting: ${outcome()}`, ExitCode.interrupted);
     if (error instanceof RpcError && error.code === Status.NOT_FOUND) {
       throw new CommandError(
-        `cannot tell whether the operation has finished, because the manager no longer has a record of it (${error.message}); before that, the manager last reported that ${outcome()}`,
+        `the result of the operation is unknown, because the manager has lost track of it (${error.message}); the manager's last report was that ${outcome()}`,
       );
     }
     throw error instanceof ClientError ? new CommandError(`${error.message}; ${outcome()}`) : error;

@@ -66,7 +66,7 @@ export async function leaveManagers(node: ClusterNode, isForced: boolean, log: L
     // The manager's advice is for a node that stays.
     const [firstClause] = details.split(/[.;:] /);
     log(
-      `this node is leaving by force, without having been removed from the list of managers (${firstClause}); if the cluster has other managers, they still count this node toward their quorum; once they have a leader, remove this node there with "tsctl node demote" and "tsctl node rm"`,
+      `this node could not be removed from the list of managers (${firstClause}), and leaves anyway, because of --force; if the cluster has other managers, they still count this node toward their quorum; once they have a leader, remove this node there with "tsctl node demote" and "tsctl node rm"`,
     );
   }
 }

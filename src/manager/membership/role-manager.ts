@@ -59,7 +59,7 @@ export class RoleManager implements Reconciler {
         for (const step of steps) await this.#perform(step);
       } catch (error) {
         if (!(error instanceof RaftError) || isTermOver(error)) throw error;
-        this.#logOnce([...blocked, error.message]);
+        this.#logOnce([...blocked, error.message.replace(/: try again$/, "")]);
         return this.#options.clock.now() + RETRY_MS;
       }
       // Another manager leads now, and continues.

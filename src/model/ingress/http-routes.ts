@@ -238,7 +238,7 @@ function checkTogether(routes: readonly HttpRoute[]): void {
           : `give the redirect its own route with another host or path, in labels such as ${routeLabel("old", "host")} and ${routeLabel("old", "redirect")}`;
         throw refuse(
           "redirect",
-          `${host + path} would redirect to itself; one route cannot both redirect and serve the target of that redirect; ${advice}`,
+          `${host + path} would redirect to itself; the target of the redirect matches the same route, so a visitor would be redirected forever; ${advice}`,
         );
       }
     }

@@ -96,9 +96,11 @@ export function causeClauses(cause: UpdateCause, findTask: FindTask, quote: Quot
     case "step-failed":
       return [`${step} failed: ${errorText(quote(cause.quote))}`];
     case "step-removed":
-      return [`${step} did not finish, because its job was removed`];
+      return [`${step} did not finish, because someone removed the service that was running this step`];
     case "steps-not-passed":
-      return ["the earlier version cannot be started, because its pre-start steps have never succeeded"];
+      return [
+        "there is no working version to return to, because the previous version never got past its pre-start steps",
+      ];
     default:
       return [`the leader has ended the update ${quote(cause.quote)}`];
   }
@@ -136,7 +138,8 @@ export const MAY_BE_MIGRATING = "may be migrating its data (it runs, but has not
 /** Says what the rollback of a service keeps or loses, or why there is none; undefined for a plain rollback. */
 export function rollbackNote(name: string, { kept, ...others }: RollbackNotes): string | undefined {
   const ofKept =
-    kept && `as an exception, service ${name} keeps its new ${kept}, because going back would allow more access`;
+    kept &&
+    `service ${name} keeps its new ${kept} despite the rollback, so that access to the service stays restricted`;
   return [ofKept, notesAbout(`service ${name}`, others)].filter(Boolean).join("; ") || undefined;
 }
 

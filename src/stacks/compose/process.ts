@@ -22,12 +22,13 @@ export function readProcess(
   container: ContainerSpec,
   notes: ComposeWarnings,
 ): NonNullable<TaskSpec["runtime"]> {
-  for (const key of CONTAINERS_ONLY.split(" ")) if (service.get(key)) notes.ignore(`${key} of a process`, name);
+  for (const key of CONTAINERS_ONLY.split(" "))
+    if (service.get(key)) notes.ignore(`${key} of a service that runs without a container`, name);
   const labels = Object.keys(service.get("labels")?.labels() ?? {});
   if (labels.some((label) => !label.startsWith(SECRET_ENV_LABEL) && !isProcessLabel(label)))
-    notes.ignore("labels of a process", name);
+    notes.ignore("labels of a service that runs without a container", name);
   if (service.get("deploy")?.get("resources")?.get("reservations")?.get("devices")) {
-    notes.ignore("deploy.resources.reservations.devices of a process", name);
+    notes.ignore("deploy.resources.reservations.devices of a service that runs without a container", name);
   }
   const command = [...container.command, ...container.args];
   if (command.length === 0) throw service.error('the service has no command; add "command: PROGRAM ARGUMENTS"');

@@ -241,9 +241,9 @@ function goneText({ name, inPlace, volume }: PathStore, facts: PathFacts): strin
     case "duplicated":
       return `${copy} was in ${inPlace.source}, but this folder has its own copy; run "tsctl up" in the original folder, or give this project another name with --project-name, or ${own}`;
     case "unpinned":
-      return `the project is no longer pinned to node ${node}, where its data in ${name} is stored (${inPlace.source}); on another node it would start without that data; to pin the data to node ${node} again, run "tsctl volume pin ${volume} --node ${node}"; otherwise ${anew}`;
+      return `the data in ${name} is stored on node ${node} (${inPlace.source}), but is no longer pinned to that node; the service could therefore start on another node, without its data; to pin the data to node ${node} again, run "tsctl volume pin ${volume} --node ${node}"; otherwise ${anew}`;
     default:
-      return `${copy} is lost, because it was in ${inPlace.source} on a node that was removed; to deploy your local ${name} instead, add ${EMPTY_VOLUMES_FLAG}, which deletes nothing; if you have a backup, first restore it to your local ${name}`;
+      return `${copy} is lost, because it was in ${inPlace.source} on a node that was removed; if you have a backup, restore it to your local ${name} first; to accept the loss and deploy your local ${name}, add ${EMPTY_VOLUMES_FLAG}, which deletes nothing`;
   }
 }
 

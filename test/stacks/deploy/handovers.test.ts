@@ -124,7 +124,7 @@ for (const way of ["the new file", "the old file", "a rollback"]) {
     first.signal("SIGINT");
     t.regex(
       (await first.outcome).stderr,
-      /shop_old stays stopped; .*deploy again with --prune; .*"tsctl stack rollback shop"/,
+      /shop_old stays stopped, .*deploy again with --prune; .*"tsctl stack rollback shop"/,
     );
     t.is(service("shop_new"), undefined);
     const name = way === "the new file" ? "new" : "old";

@@ -8,7 +8,7 @@ import { NO_CONNECTIONS, readUpdateFailure } from "../../../model/status/update-
 import { withArticle } from "../../../model/status/update-wording.js";
 import { clausesOf, type Hint, hintOf, isAdvice } from "../../../model/text/message-parts.js";
 import { COMPLETED_TASK } from "../../../model/updates/awaited-checks.js";
-import { MIGRATIONS_STAY } from "../../../rollout/undo-notes.js";
+import { MIGRATIONS_STAY, servicesText } from "../../../rollout/undo-notes.js";
 import { DetailedError } from "../../failure.js";
 import { failureSentence, logLines, shownFailure } from "../../service/progress/failure-text.js";
 import { causeClausesOf, type FailureCause } from "./cause.js";
@@ -176,11 +176,10 @@ function earlierReleaseLines(failed: FailedDeployment, all: string, version: str
     const notUndone = deployment.state === State.ROLLED_BACK ? [] : ["The deployment as a whole was not rolled back."];
     return [`${all} run ${version}.`, ...notUndone];
   }
-  const rest = "newer settings, which stay until you roll back or deploy again";
   return [
     `The running tasks are still those of ${version}.`,
-    sentenceAbout([...new Set(altered)], [`already has ${rest}`, `already have ${rest}`]),
-    "A task that restarts may get those settings.",
+    `However, the settings of the failed deployment are already saved in ${servicesText(altered)}.`,
+    "Until you roll back or deploy again, a task that restarts may get those settings.",
   ];
 }
 

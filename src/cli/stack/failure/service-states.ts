@@ -16,8 +16,8 @@ export interface ServiceState {
 const DOWN: Predicate = ["is down (no running task)", "are down (no running task)"];
 const UNCHANGED: Predicate = ["was not changed", "were not changed"];
 export const STOPPED: Predicate = [
-  'is down (no running task), because "tsctl stop" had stopped it before this deployment',
-  'are down (no running task), because "tsctl stop" had stopped them before this deployment',
+  'is down (no running task), as it was before this deployment, because of "tsctl stop"',
+  'are down (no running task), as they were before this deployment, because of "tsctl stop"',
 ];
 export const REMOVED: Predicate = [
   "was new, and the rollback has removed it",
