@@ -87,7 +87,7 @@ async function outages(
       await anyPhase();
       const faultAt = Date.now();
       await cause();
-      await pause(faultAt + WATCH_MS - Date.now());
+      await pause(Math.max(0, faultAt + WATCH_MS - Date.now()));
       await load.stop();
       runs.push(outageOf(load.results, faultAt));
       timeoutMs = load.timeoutMs;

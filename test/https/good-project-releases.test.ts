@@ -60,6 +60,8 @@ function slowContainer(project: Project, version: number): Files {
 /** Each release restarts PostgreSQL too. Without it, Miniflux crashes at its start, and answers 500 later. */
 function reader(waitsForDatabase: boolean): Site["files"] {
   const healthcheck = { test: "pg_isready --host 127.0.0.1 --username miniflux", interval: "2s", start_period: "5m" };
+  // With the same services and volumes, the project that comes second would be taken for the other one, renamed.
+  const volume = waitsForDatabase ? "ordered" : "data";
   return ({ labels }, version) => {
     const web = {
       build: ".",
@@ -75,11 +77,11 @@ function reader(waitsForDatabase: boolean): Site["files"] {
       ...loaded("postgres:15"),
       command: `postgres -c max_connections=${50 + version}`,
       environment: { POSTGRES_USER: "miniflux", POSTGRES_PASSWORD: "secret" },
-      volumes: ["data:/var/lib/postgresql/data"],
+      volumes: [`${volume}:/var/lib/postgresql/data`],
       ...(waitsForDatabase && { healthcheck }),
     };
     return {
-      ...composeFile({ web, db }, { volumes: { data: {} } }),
+      ...composeFile({ web, db }, { volumes: { [volume]: {} } }),
       Dockerfile: "FROM miniflux:2\nCOPY version /\n",
       version: String(version),
     };

@@ -90,7 +90,7 @@ async function keepSending(send: Send, what: string): Promise<void> {
     report.requests++;
     // A busy machine sends fewer requests, and no burst afterwards.
     dueMs = Math.max(dueMs + intervalMs, performance.now());
-    await pause(dueMs - performance.now());
+    await pause(Math.max(0, dueMs - performance.now()));
   }
 }
 

@@ -85,7 +85,7 @@ test.serial("why names a manager that hangs on a host that is alive", async (t) 
     cluster.pauseManager("host2");
     const page = await untilSays(t, cluster, "why", /no answer from the managers? on host2/, /host2: alive by gossip/);
     const { output } = runSuggested(cluster, /ssh .*/.exec(page)![0]);
-    t.regex(output, /manager.* did not respond/);
+    t.regex(output, /tswarmd at \S+\/manager\/swarmd\.sock did not respond/);
     cluster.continueManager("host2");
     await untilSays(t, cluster, "why", /if either manager fails/);
   });
