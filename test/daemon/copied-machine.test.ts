@@ -5,6 +5,7 @@ import { join } from "node:path";
 import test from "ava";
 import { until } from "../../scripts/fabric/poll.js";
 import { DAEMON } from "../../scripts/fabric/programs.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { type DaemonHost, DaemonHosts } from "./daemon-host.js";
 
 const CONTROL = new URL("../../src/cli/main.js", import.meta.url).pathname;
@@ -70,7 +71,7 @@ test("a cloned machine is rejected and can leave, while the original stays the n
   // The clone is also rejected as a Raft member.
   await until("its manager hears why", () => {
     const change = ["-s", copy.control, "node", "update", "--label-add", "a=b", "h1"];
-    return isCopy("member", ":2377").test(spawnSync(CONTROL, change, { encoding: "utf8" }).stderr);
+    return isCopy("member", ":2377").test(oneLine(spawnSync(CONTROL, change, { encoding: "utf8" }).stderr));
   });
 
   await copy.node.leave(true);

@@ -43,7 +43,7 @@ test.serial("tsctl stack deploy deploys a rebuilt image, and says what it does",
 
   await bed().cluster.engines.load(makeImage({ tags: ["built:1"], config: { Cmd: ["/nowhere"] } }));
   const failed = bed().cluster.outcome(["stack", "deploy", "--rollback-on-failure", "-c", file, "shop"]);
-  t.regex(oneLine(failed.stderr), /^tsctl: .* failed, and was rolled back$/m);
+  t.regex(oneLine(failed.stderr), /^tsctl: .* failed, and was rolled back; .* on host\d failed: exec: "\/nowhere"/m);
   await user.expect("shop_web", "v3");
 });
 

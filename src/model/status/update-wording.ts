@@ -148,7 +148,11 @@ export function failedTaskText(task: ShownTask | undefined): string {
   const [, why] = /^not restarted: (.*)$/s.exec(task?.reason ?? "") ?? [];
   if (why) return `${taskText(task)} failed without giving a reason, and is not restarted, because ${why}`;
   if (/^(?:failed|started)$/i.test(task?.reason ?? "")) return `${taskText(task)} failed without an error message`;
-  return `${taskText(task)} ${task?.reason ? `failed: ${errorText(task.reason)}` : "failed or exited early"}`;
+  if (!task?.reason) return `${taskText(task)} failed or exited early`;
+  // An agent begins some errors with the name of the task.
+  const prefix = `${task.place.split(" ")[0]}: `;
+  const error = task.reason.startsWith(prefix) ? task.reason.slice(prefix.length) : task.reason;
+  return `${taskText(task)} failed: ${errorText(error)}`;
 }
 
 function taskText(task: ShownTask | undefined): string {
