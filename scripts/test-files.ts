@@ -6,6 +6,8 @@ import { spawnSync } from "node:child_process";
 import { cpSync, existsSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { join, relative, resolve } from "node:path";
 import { buildSync } from "esbuild";
+import { attempt } from "../src/async/attempt.js";
+import { packagedNodePath } from "./fabric/packaged-node.js";
 import { kindOf } from "./joined/test-kind.js";
 
 /** The last file that `npm run bundle` writes. */
@@ -20,12 +22,16 @@ function run(program: string, args: readonly string[], env: NodeJS.ProcessEnv = 
   if (status !== 0) process.exit(status ?? 1);
 }
 
+function refuse(message: string): never {
+  console.error(`test: ${message}`);
+  process.exit(2);
+}
+
 function testName(typed: string): string {
   const path = relative(".", resolve(process.env.INIT_CWD ?? ".", typed));
   const name = /^test\/(.*)\.test\.ts$/.exec(path)?.[1];
   if (name && existsSync(path)) return name;
-  console.error(`test: ${typed} is no test file; name one such as test/raft/core/log.test.ts`);
-  process.exit(2);
+  return refuse(`${typed} is no test file; name one such as test/raft/core/log.test.ts`);
 }
 
 /** Compiles the sources that are newer than their results. @returns whether the bundles are out of date */
@@ -65,8 +71,17 @@ if (compileChanges() && names.some((name) => kindOf(name) !== "unit")) {
   run("npm", ["run", "--silent", "bundle"]);
 }
 // The list may be among the changes.
-const { pathOf, runsIn } = await import("./series/select.js");
-const seriesOf = (name: string): string => (["promises", "timed"] as const).find((one) => runsIn(one, name)) ?? "any";
+const { pathOf, runsIn, select } = await import("./series/select.js");
+const seriesOf = (name: string): "promises" | "timed" | "any" =>
+  (["promises", "timed"] as const).find((one) => runsIn(one, name)) ?? "any";
+for (const name of names) {
+  const series = seriesOf(name);
+  const { leftOut } = select(series === "any" ? "soak" : series);
+  const lack = leftOut.find((one) => one.names.includes(name));
+  if (lack) refuse(`test/${name}.test.ts cannot run, because ${lack.reason}; see docs/testing.md#what-a-clone-lacks`);
+  if (series !== "any" && !attempt(packagedNodePath))
+    refuse(`test/${name}.test.ts needs the set-up of the promises; run "npm run setup promises" as root`);
+}
 for (const series of new Set(names.map(seriesOf))) {
   const files = names.filter((name) => seriesOf(name) === series).map(pathOf);
   run("node_modules/.bin/ava", flags, { TEST_SERIES: series, TEST_FILES: files.join(" ") });

@@ -49,7 +49,7 @@ jobs:
           docker run --rm --privileged --init --cgroupns host --env CI \
             --volume /tmp --tmpfs /dev/shm:exec,size=4g \
             --volume /lib/modules:/lib/modules:ro --volume "$GITHUB_WORKSPACE:/checkout:ro" \
-            node:20-bookworm bash -ec '
+            node:26-bookworm bash -ec '
               mount --make-rshared /
               cp -r /checkout /opt/tswarm
               cd /opt/tswarm

@@ -10,6 +10,7 @@ export const PACKAGED_NODE_VERSION: string = JSON.parse(
 /** Returns the PATH in which it comes first. tswarmd finds its Node there, and starts its other programs with the same. @throws Error when it is missing */
 export function packagedNodePath(): string {
   const folder = join(BUILD, "nodes", PACKAGED_NODE_VERSION, "bin");
-  if (!existsSync(folder)) throw new Error(`${folder} is missing: scripts/setup.sh promises downloads it`);
+  if (!existsSync(folder))
+    throw new Error(`${folder} is missing; to download it, run "npm run setup promises" as root`);
   return `${folder}:${process.env.PATH}`;
 }

@@ -39,6 +39,8 @@ const ALTERNATIVES: Readonly<Record<string, string>> = {
   push: 'to send an image to the cluster, run "tsctl image push IMAGE"',
   rm: 'put the object type first, as in "tsctl service rm NAME"; other types are node, network, secret, config and volume; tasks that have ended are removed automatically',
   rmi: 'use "tsctl image prune" for unused images, or "docker rmi" on a node for any image',
+  rollback:
+    'to roll back a project or a stack, run "tsctl stack rollback STACK"; to roll back one service, run "tsctl service rollback SERVICE"',
   scale: 'use "tsctl service scale SERVICE=REPLICAS"',
   stats: 'use "tsctl task stats"',
   swarm: 'leave out the word "swarm", as in "tsctl init", "tsctl join" or "tsctl join-token worker"',

@@ -170,7 +170,7 @@ test.serial("the lock of a killed agent is removed, and that of a restic that ru
   t.teardown(() => other.kill("SIGKILL"));
   await until(() => locksOf(bed).length > 0);
   await t.throwsAsync(bed.run(COPY, KEEP_ONE), {
-    message: new RegExp(`is locked by PID ${other.pid} on .*: try again`),
+    message: new RegExp(`is locked by PID ${other.pid} on .*; try again`),
   });
   t.is(locksOf(bed).length, 1);
   other.stdin.end("by hand");

@@ -33,6 +33,7 @@ test.afterEach.always((t) => {
 
 const wrongUsage: readonly (readonly [readonly string[], RegExp])[] = [
   [["nod", "ls"], /unknown command 'nod' \(Did you mean node\?\); see tsctl --help/],
+  [["rollback"], /unknown command rollback.*"?tsctl stack rollback STACK/s],
   [["node", "lss"], /unknown command 'lss' \(Did you mean ls\?\); see tsctl node --help/],
   [["node", "ls", "--formt", "json"], /unknown option '--formt' \(Did you mean --format\?\); see tsctl node ls --help/],
   [["node", "ls", "--format", "yaml"], /--format: "yaml" is not one of table, json/],

@@ -24,9 +24,9 @@ test("hosts of an earlier release count as unchecked, and notifications need new
 
     t.regex(tsctl("why"), /^0: Nothing is known to be wrong .* host1, host2: the node runs an older tswarm/);
     t.regex(tsctl("top"), /^1: .* missing from host1, host2: the node runs an older tswarm/);
-    t.regex(tsctl(add), /^1: .* upgrade all managers first/);
-    t.regex(tsctl(`${add} --errors-only`), /^1: .*--errors-only is not possible .* upgrade all managers first/);
-    t.regex(tsctl(silence), /^1: .* upgrade all managers first/);
+    t.regex(tsctl(add), /^1: .* Upgrade all managers first/);
+    t.regex(tsctl(`${add} --errors-only`), /^1: .*--errors-only is not possible .* Upgrade all managers first/);
+    t.regex(tsctl(silence), /^1: .* Upgrade all managers first/);
 
     await upgrade("host1");
     t.regex(tsctl("why"), /^0: .* hosts:? host2: the node runs an older tswarm/);

@@ -93,6 +93,14 @@ test("actionlint accepts the example for GitHub, and the repository's own workfl
   });
 });
 
+test("the workflows and pipelines use the Node.js that the package requires", (t) => {
+  const required = /\d+/.exec(JSON.parse(sourceText("package.json")).engines.node)![0];
+  for (const path of [GITHUB, GITLAB, ...projectFiles(".github/workflows")]) {
+    const used = sourceText(path).matchAll(/\bnode(?:-version: "?|:)(\d+)/g);
+    t.deepEqual([...new Set(used.map(([, version]) => version))], [required], path);
+  }
+});
+
 slowTest("the workflow for GitHub deploys a push", async (t) => {
   const subject = '-"Free" shipping for $(id) and `more`';
   await commit("v2", subject);

@@ -12,7 +12,7 @@ import { draft } from "../volumes/compliance.js";
 import { BedNode, describeTree, shell } from "../volumes/transfer-bed.js";
 import { BedRestore, survivesCrash } from "./restore-bed.js";
 
-const FILES = String.raw`
+const FILES = `
 mkdir -p deep/er; echo rows >deep/er/table; chown -R 70:71 deep; chmod 2750 deep
 echo x >setuid; chown 5:6 setuid; chmod 6755 setuid; setfattr -n user.a -v 1 setuid
 echo linked >link1; ln link1 deep/link2; ln -s /etc/passwd absolute; mkfifo fifo

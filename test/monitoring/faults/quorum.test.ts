@@ -46,7 +46,7 @@ test.serial("why names two dead managers of three, also after a restart, and its
 
     const lost = [
       /no answer from the managers on host2, host3/,
-      /no task of db, queue can be reached/,
+      /No task of db, queue can be reached/,
       /host1: alive; 1 task running/,
     ];
     const page = await says("why", ...lost, /host4: alive by gossip; 1 task unknown/);
