@@ -71,7 +71,7 @@ export async function whyNoManager(
 export function staleError(staleMs: number, nowMs: number, isExplained = false): CommandError {
   if (isExplained)
     return new CommandError(
-      "this diagnosis is incomplete, because the managers have had no leader; run the command again when more than half of the managers are online",
+      "this diagnosis is incomplete, because the managers have no leader; run the command again when more than half of the managers are online",
     );
   const since = utcText(nowMs - staleMs);
   return new CommandError(
