@@ -78,7 +78,7 @@ test.serial("a slow starter takes over without a failed request, also after a re
   await cluster.startDaemon("host2");
   t.deepEqual(await answers("slow"), ["1:8000"]);
   const late = running(cluster, "slow").find(({ id }) => id !== old!.id)!;
-  const signal = ["exec", late.id, "--", "sh", "-c", "kill -USR2 $(pgrep -x node)"];
+  const signal = ["exec", late.id, "--", "sh", "-c", "kill -USR2 $(pgrep ^node)"];
   await cluster.until("the task has the signal", async () => (await cluster.outcomeMeanwhile(signal)).status === 0);
   const seen = new Set<string>();
   await cluster.until("the old task has ended", async () => {

@@ -104,7 +104,7 @@ test.serial("such a project of tsctl 0.5.0 gets a warning, and keeps its tasks",
     const tasks = () => cluster.control(["stack", "ps", "-q", "old"]);
     const before = tasks();
     const { status, stdout, stderr } = await execute(up);
-    t.deepEqual([status, stdout], [0, ""], stderr);
+    t.deepEqual([status, stdout], [0, "network old_default updated\n"], stderr);
     t.regex(
       oneLine(stderr),
       /warning: watcher sees only its own node through Docker's socket.*to bring the project onto one node, run "tsctl down" and then "tsctl up"/,
