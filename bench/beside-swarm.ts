@@ -1,60 +1,49 @@
 /**
  * Creates, updates and removes a service on an overlay network of three managers, and then disconnects the leader's host, in turn with tswarm and with
  * Docker Swarm on the same engines. Both get the same requests of the Engine API.
- * Arguments: the number of containers (60) and of runs (3), and the build directory of another version, which then takes its turns on hosts of its
- * own. TEST_ENGINE and TEST_IMAGE_STORE choose the engine.
+ * Arguments: the number of containers (60) and of runs (3). TEST_ENGINE and TEST_IMAGE_STORE choose the engine.
  */
-import { resolve } from "node:path";
 import { Cluster } from "../scripts/fabric/cluster.js";
 import { makeImage } from "../scripts/fabric/image.js";
 import { EngineClient } from "../src/agent/engine/engine-client.js";
 import { attempt } from "../src/async/attempt.js";
 import { localSockets } from "../src/model/nodes/local-sockets.js";
 import { type LossTimes, loseLeader, untilHealthy } from "./containers/leader-loss.js";
+import { type CpuTimes, countCpu, PROGRAMS } from "./containers/program-cpu.js";
 import { type LifeTimes, PARALLELISM, ServiceLife, startAlone } from "./containers/service-life.js";
 import { BESIDE_PEER, SwarmPeer } from "./containers/swarm-peer.js";
-import { engineCpuMs, machineCpuMs, processCpuMs } from "./process-cpu.js";
 import { type Figure, median, printFigures, spread } from "./table.js";
 
 const HOSTS = ["host1", "host2", "host3"];
 const IMAGE = "bench:1";
-const PROGRAMS = {
-  agents: "the agents",
-  managers: "the managers",
-  engines: "dockerd and containerd, with their children",
-  rest: "shims, runc, the kernel and this program",
-  all: "the whole machine",
-} as const;
-
-type CpuTimes = Readonly<Record<keyof typeof PROGRAMS, number>>;
 
 const [count = 60, runs = 3] = process.argv.slice(2, 4).map(Number);
-const otherBuild = process.argv[4];
 if (![count, runs].every((number) => Number.isInteger(number) && number > 0)) {
   console.error("beside-swarm: the arguments are the numbers of containers and of runs, such as 60 3");
   process.exit(2);
 }
 
-const options = { hosts: HOSTS, managers: HOSTS, engines: {}, daemonArguments: BESIDE_PEER };
-const cluster = Cluster.prepare({ ...options, tag: `b${process.pid % 10000}` });
-const otherCluster = otherBuild
-  ? Cluster.prepare({ ...options, tag: `o${process.pid % 10000}`, build: resolve(otherBuild) })
-  : undefined;
-const clusters = otherCluster ? [cluster, otherCluster] : [cluster];
+const cluster = Cluster.prepare({
+  hosts: HOSTS,
+  managers: HOSTS,
+  engines: {},
+  daemonArguments: BESIDE_PEER,
+  tag: `b${process.pid % 10000}`,
+});
 /** The processes that {@link withoutTswarm} has stopped. */
 const stopped: number[] = [];
 const remove = () => {
   continueTswarm();
-  return Promise.all(clusters.map((one) => one.remove()));
+  return cluster.remove();
 };
 const leave = () => void remove().then(() => process.exit(130));
 process.once("SIGINT", leave);
 process.once("SIGTERM", leave);
 try {
-  for (const one of clusters) {
-    await one.begin();
-    await one.engines.load(makeImage({ tags: [IMAGE], config: { Cmd: ["sleep", "1000000"], StopSignal: "SIGKILL" } }));
-  }
+  await cluster.begin();
+  await cluster.engines.load(
+    makeImage({ tags: [IMAGE], config: { Cmd: ["sleep", "1000000"], StopSignal: "SIGKILL" } }),
+  );
   printFigures(await measure());
 } finally {
   process.off("SIGINT", leave);
@@ -62,55 +51,13 @@ try {
   await remove();
 }
 
-function clientsOf(one: Cluster): Readonly<Record<"engines" | "apis", readonly EngineClient[]>> {
-  return {
-    engines: HOSTS.map((name) => new EngineClient(one.engines.of(name).socket)),
-    apis: HOSTS.map((name) => new EngineClient(localSockets(one.socketOf(name)).docker)),
-  };
-}
-
-/** Prepares the turns of the other version. */
-async function beginOther(one: Cluster) {
-  const { engines, apis } = clientsOf(one);
-  const life = await ServiceLife.begin(apis[0]!, engines, IMAGE, "other");
-  await life.play(HOSTS.length);
-  const times: LifeTimes[] = [];
-  const cpu: CpuTimes[] = [];
-  return {
-    play: async (): Promise<void> => {
-      times.push(await life.play(count, (update) => countCpu(one, update, cpu)));
-    },
-    /** Ends the turns, and compares them with those of this version. */
-    end: (ownTimes: readonly LifeTimes[], ownCpu: readonly CpuTimes[]): readonly Figure[] => {
-      for (const client of [...apis, ...engines]) client.close();
-      const ratio = (what: string, own: readonly number[], other: readonly number[], target: number): Figure => ({
-        what: `of the other version's ${what}`,
-        value: (median(own) / median(other)).toFixed(2),
-        beside: `it has ${spread(other, 1)}; target ≤ ${target}`,
-      });
-      const updates = (all: readonly LifeTimes[]) => all.map(({ update }) => update);
-      return [
-        ratio("seconds for the update", updates(ownTimes), updates(times), 0.9),
-        ...(["agents", "managers"] as const).map((program) =>
-          ratio(
-            `CPU ms: ${PROGRAMS[program]}`,
-            forEachContainer(ownCpu, program),
-            forEachContainer(cpu, program),
-            0.75,
-          ),
-        ),
-      ];
-    },
-  };
-}
-
 function forEachContainer(runs: readonly CpuTimes[], program: keyof CpuTimes): readonly number[] {
   return runs.map((times) => times[program] / count);
 }
 
 async function measure(): Promise<readonly Figure[]> {
-  const { engines, apis } = clientsOf(cluster);
-  const otherVersion = otherCluster && (await beginOther(otherCluster));
+  const engines = HOSTS.map((name) => new EngineClient(cluster.engines.of(name).socket));
+  const apis = HOSTS.map((name) => new EngineClient(localSockets(cluster.socketOf(name)).docker));
   const peer = await SwarmPeer.begin(cluster, "Manager");
   const tswarm = await ServiceLife.begin(apis[0]!, engines, IMAGE, "ours");
   const docker = await ServiceLife.begin(engines[0]!, engines, IMAGE, "theirs");
@@ -122,7 +69,6 @@ async function measure(): Promise<readonly Figure[]> {
   const cpu = { ours: [] as CpuTimes[], theirs: [] as CpuTimes[] };
   for (let run = 0; run < runs; run++) {
     ours.push(await tswarm.play(count, (update) => countCpu(cluster, update, cpu.ours)));
-    await otherVersion?.play();
     await withoutTswarm(async () => {
       alone.push(await startAlone(engines, IMAGE, count));
       theirs.push(await docker.play(count, (update) => countCpu(cluster, update, cpu.theirs)));
@@ -171,16 +117,15 @@ async function measure(): Promise<readonly Figure[]> {
     ...compared(losses, "tasks", "until its tasks run elsewhere"),
     ...byProgram,
     { what: "of the whole machine's under Docker Swarm", value: spread(ofMachine, 2), beside: "target ≤ 1.05" },
-    ...(otherVersion?.end(ours, cpu.ours) ?? []),
   ];
 }
 
 /** Stops all agents and managers during `work`, so that they take none of its CPU time. */
 async function withoutTswarm<Result>(work: () => Promise<Result>): Promise<Result> {
-  for (const one of clusters) stopped.push(...HOSTS.flatMap((host) => [one.pid(host), one.managerPid(host)!]));
+  stopped.push(...HOSTS.flatMap((host) => [cluster.pid(host), cluster.managerPid(host)!]));
   for (const pid of stopped) process.kill(pid, "SIGSTOP");
   const result = await work().finally(continueTswarm);
-  for (const one of clusters) await one.untilReady();
+  await cluster.untilReady();
   return result;
 }
 
@@ -189,19 +134,4 @@ function continueTswarm(): void {
   for (const pid of stopped.splice(0)) {
     if (!attempt(() => process.kill(pid, "SIGCONT"))) console.error(`beside-swarm: the process ${pid} has ended`);
   }
-}
-
-/** Adds to a list what the programs have used during `work`. */
-async function countCpu(one: Cluster, work: () => Promise<void>, list: CpuTimes[]): Promise<void> {
-  const sum = (of: (host: string) => number) => HOSTS.reduce((total, host) => total + of(host), 0);
-  const read = () => [
-    sum((host) => processCpuMs(one.pid(host))),
-    sum((host) => processCpuMs(one.managerPid(host)!)),
-    sum((host) => engineCpuMs(one.engines.of(host).pid)),
-    machineCpuMs(),
-  ];
-  const before = read();
-  await work();
-  const [agents = 0, managers = 0, engines = 0, all = 0] = read().map((after, at) => after - before[at]!);
-  list.push({ agents, managers, engines, rest: all - agents - managers - engines, all });
 }
