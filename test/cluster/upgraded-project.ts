@@ -44,9 +44,8 @@ export async function deployProject(
 ): Promise<() => Promise<void>> {
   const folder = writeProject(cluster);
   const up = ["-f", join(folder, "compose.yaml"), ...UP];
-  await Promise.all([releasedTsctl(...up), cancelDeployment(t, cluster)]);
-  const service = cluster.control(["service", "inspect", "--format", "json", "notes_app"]);
-  t.true(service.includes(join(folder, "db.json")), "db.json stays in place only if its node answers within 5 s");
+  const [output] = await Promise.all([releasedTsctl(...up), cancelDeployment(t, cluster)]);
+  t.true(output.includes(join(folder, "db.json")), `db.json stays in place only if its node answers in 5 s: ${output}`);
   const inApp = (script: string) => cluster.control(["exec", running(cluster, "notes_app")[0]!.id, "sh", "-c", script]);
   inApp("echo row >/data/rows");
   const taskIds = () => tasks(cluster, "notes_app").map(({ id }) => id);
