@@ -214,7 +214,7 @@ test("under a leader that cannot plan, retire says so, and does not drain a memb
   t.is(outcome.status, 1);
   t.regex(
     oneLine(outcome.stderr),
-    /warning: tsctl continues without .*only the placement constraints were checked.*\n.*node host2 was not drained, because .*has the replica db.2\); .*; add a node, .*\n$/,
+    /warning: tsctl continues without .*only the placement constraints were checked.*\n.*node host2 was not drained, because .*already runs db.2, another replica .*; add a node, .*\n$/,
   );
   t.deepEqual(peer.requests("updateNode"), []);
 });
