@@ -15,6 +15,7 @@ interface Case {
   readonly withNewSettings?: readonly string[];
   readonly stopped?: readonly string[];
   readonly lines: readonly string[];
+  readonly advisesRollback?: boolean;
 }
 
 const change = (action: string, name: string) => ({ kind: "service", action, name });
@@ -54,14 +55,38 @@ const CASES: Readonly<Record<string, Case>> = {
     withNewSettings: ["shop_web"],
     lines: [
       "The running tasks are still those of release 1.",
-      "However, the settings of the failed deployment are already saved in service shop_web.",
-      "Until you roll back or deploy again, a task that restarts may get those settings.",
+      "However, the deployment has already changed the settings of service shop_web.",
+      "Until you roll back or deploy again, a task that restarts may get the new settings.",
     ],
+    advisesRollback: true,
   },
   "a service that has rolled back by itself is not said to store the failed release": {
     deployment: { release: 2, changes: [change("updated", "shop_web")] },
     running: { shop_db: [1], shop_web: [1] },
-    lines: ["All services run release 1.", "The deployment as a whole was not rolled back."],
+    lines: ["All services run release 1."],
+    advisesRollback: false,
+  },
+  "a service that the deployment has removed explains the advice to roll back to the running release": {
+    deployment: { release: 2, changes: [change("removed", "shop_web")] },
+    running: { shop_db: [1] },
+    lines: [
+      "All services run release 1.",
+      "Release 1 also had the service shop_web, which a rollback would create again.",
+    ],
+    advisesRollback: true,
+  },
+  "a stopped service that stores the failed release is a reason to roll back": {
+    deployment: { release: 2, changes: [change("updated", "shop_web"), change("updated", "shop_db")] },
+    running: { shop_db: [], shop_web: [1] },
+    withNewSettings: ["shop_db"],
+    stopped: ["shop_db"],
+    lines: [
+      'The service shop_db is down (no running task), as it was before this deployment, because of "tsctl stop".',
+      "The running tasks are still those of release 1.",
+      "However, the deployment has also changed the settings of service shop_db.",
+      "Until you roll back or deploy again, a task that restarts may get the new settings.",
+    ],
+    advisesRollback: true,
   },
   "a service that the user has stopped is not reported as a fault": {
     deployment: { release: 2, state: State.ROLLED_BACK, changes: [change("updated", "shop_web")] },
@@ -125,9 +150,10 @@ const CASES: Readonly<Record<string, Case>> = {
   },
 };
 
-for (const [title, { deployment, running, withNewSettings = [], stopped = [], lines }] of Object.entries(CASES)) {
+for (const [title, one] of Object.entries(CASES)) {
+  const { deployment, running, withNewSettings = [], stopped = [], lines, advisesRollback } = one;
   test(title, (t) => {
-    const { details } = failureError({
+    const { details, hints } = failureError({
       deployment: Deployment.fromPartial({ stack: "shop", state: State.FAILED, failure: FAILURE, ...deployment }),
       cause: { failure: FAILURE, place: "", log: [] },
       releases: ListReleasesResponse.fromPartial({
@@ -141,5 +167,7 @@ for (const [title, { deployment, running, withNewSettings = [], stopped = [], li
       notes: [],
     });
     t.deepEqual(details, [`The ${CAUSE}.`, ...lines]);
+    const hasAdvice = hints.some(([, command]) => command === "tsctl stack rollback --to 1 shop");
+    if (advisesRollback !== undefined) t.is(hasAdvice, advisesRollback);
   });
 }

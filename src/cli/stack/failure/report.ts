@@ -14,11 +14,11 @@ import { failureSentence, logLines, shownFailure } from "../../service/progress/
 import { causeClausesOf, type FailureCause } from "./cause.js";
 import {
   changedServices,
-  nameList,
   REMOVED,
   releasesText,
   STOPPED,
   sentenceAbout,
+  serviceList,
   serviceStates,
   stateList,
 } from "./service-states.js";
@@ -62,7 +62,7 @@ export function failureError(failed: FailedDeployment): DetailedError {
     ...factsOf(ofUndo),
     ...keptLines(failed),
     ...(wayBack(failed) && obstacle?.text === COMPLETED_TASK
-      ? [`Unlike an automatic rollback, "tsctl stack rollback" does not run ${cause.failure.service} again.`]
+      ? [`You can still roll back by hand, because "tsctl stack rollback" does not run ${cause.failure.service} again.`]
       : []),
     ...(release === 1 && !isUndone && obstacle?.kind !== "no-previous"
       ? ["There is no earlier release to return to."]
@@ -168,19 +168,34 @@ function stateLines(failed: FailedDeployment): readonly string[] {
 
 /** Words the case that all tasks are those of one earlier release. */
 function earlierReleaseLines(failed: FailedDeployment, all: string, version: string): readonly string[] {
-  const { deployment, withNewSettings } = failed;
-  if (!wayBack(failed)?.isRunning) return [`${all} run ${version}.`];
+  const back = wayBack(failed);
+  if (!back?.isRunning) return [`${all} run ${version}.`];
   // The advice to roll back to the running release would seem pointless without an explanation.
-  const altered = changedServices(deployment).filter((service) => withNewSettings.includes(service));
-  if (altered.length === 0) {
-    const notUndone = deployment.state === State.ROLLED_BACK ? [] : ["The deployment as a whole was not rolled back."];
-    return [`${all} run ${version}.`, ...notUndone];
-  }
-  return [
+  const altered = alteredServices(failed);
+  const missing = missingServices(failed, back.release);
+  const also = altered.includes(failed.deployment.failure!.service) ? "already" : "also";
+  const ofSettings = [
     `The running tasks are still those of ${version}.`,
-    `However, the settings of the failed deployment are already saved in ${servicesText(altered)}.`,
-    "Until you roll back or deploy again, a task that restarts may get those settings.",
+    `However, the deployment has ${also} changed the settings of ${servicesText(altered)}.`,
+    "Until you roll back or deploy again, a task that restarts may get the new settings.",
   ];
+  const ofMissing = `Release ${back.release} also had the ${servicesText(missing)}, which a rollback would create again.`;
+  return [
+    ...(altered.length > 0 ? ofSettings : [`${all} run ${version}.`]),
+    ...(missing.length > 0 ? [ofMissing] : []),
+  ];
+}
+
+/** Returns the services that still store the settings of the failed deployment. */
+function alteredServices({ deployment, withNewSettings }: FailedDeployment): readonly string[] {
+  return changedServices(deployment).filter((service) => withNewSettings.includes(service));
+}
+
+/** Returns the services of a release that the stack no longer has. */
+function missingServices({ releases }: FailedDeployment, release: number): readonly string[] {
+  const present = new Set(releases?.running?.entries.map(({ service }) => service));
+  const services = releases?.releases.find(({ number }) => number === release)?.services ?? [];
+  return services.map(({ name }) => name).filter((name) => !present.has(name));
 }
 
 /** Explains why the way back passes over releases that services run. */
@@ -200,7 +215,7 @@ function keptLines(failed: FailedDeployment): readonly string[] {
   const byEffect = Map.groupBy(failed.deployment.kept?.names ?? [], (name) =>
     target.services.some((one) => one.name === name) ? "rolls back" : "removes",
   );
-  const effects = [...byEffect].map(([effect, names]) => `${effect} ${nameList(names)}`);
+  const effects = [...byEffect].map(([effect, names]) => `${effect} ${serviceList(names)}`);
   return effects.length > 0
     ? [`If you accept this risk, use "tsctl stack rollback", which ${effects.join(" and ")}.`]
     : [];
@@ -215,7 +230,8 @@ function withoutReleases({ state, stack, failure }: Deployment): readonly string
 }
 
 /** Returns the release to which the user may roll back, and whether all tasks are those of that release already. */
-function wayBack({ deployment, releases }: FailedDeployment): { release: number; isRunning: boolean } | undefined {
+function wayBack(failed: FailedDeployment): { release: number; isRunning: boolean } | undefined {
+  const { deployment, releases, stopped } = failed;
   const { state, kept, restores, failure } = deployment;
   const release = lastWorking(releases?.releases ?? []);
   // A rollback would also take back the newer deployment, which may work.
@@ -223,9 +239,13 @@ function wayBack({ deployment, releases }: FailedDeployment): { release: number;
   // A migration that stays is no reason, since no rollback undoes it.
   if (release === undefined || (state === State.ROLLED_BACK && !kept) || restores || failure!.isOld) return undefined;
   // Tasks can all be at the earlier release while their services store the settings of the failed one.
-  const isRunning =
-    releases?.running?.entries.every(({ numbers }) => numbers.length === 1 && numbers[0] === release) === true;
-  return isRunning && hasUndoFailedMidway(deployment) ? undefined : { release, isRunning };
+  const started = releases?.running?.entries.filter(({ service }) => !stopped.includes(service));
+  const isRunning = started?.every(({ numbers }) => numbers.length === 1 && numbers[0] === release) === true;
+  const isAlreadyBack =
+    !started?.some(({ isDown }) => isDown) &&
+    alteredServices(failed).length === 0 &&
+    missingServices(failed, release).length === 0;
+  return isRunning && (isAlreadyBack || hasUndoFailedMidway(deployment)) ? undefined : { release, isRunning };
 }
 
 /** Explains a way back that passes over newer releases; empty otherwise. */

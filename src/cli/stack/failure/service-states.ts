@@ -49,16 +49,17 @@ export function stateList(states: readonly ServiceState[]): readonly string[] {
   if (groups.length === 1) return [sentenceAbout(namesOf(states), states[0]!.predicate)];
   return [
     "The state of the services:",
-    ...groups.map((alike) => `- ${nameList(namesOf(alike))} ${alike[0]!.predicate[alike.length > 1 ? 1 : 0]}.`),
+    ...groups.map((alike) => `- ${serviceList(namesOf(alike))} ${alike[0]!.predicate[alike.length > 1 ? 1 : 0]}.`),
   ];
 }
 
 export function sentenceAbout(services: readonly string[], [ofOne, ofSeveral]: Predicate): string {
-  const names = nameList(services);
+  const names = serviceList(services);
   return services.length > 1 ? `The services ${names} ${ofSeveral}.` : `The service ${names} ${ofOne}.`;
 }
 
-export function nameList(services: readonly string[]): string {
+/** Names far more services than a sentence usually does, because a user looks here for the state of each. */
+export function serviceList(services: readonly string[]): string {
   return firstFew(services.toSorted(), MAX_NAMED_SERVICES);
 }
 
