@@ -13,7 +13,7 @@ test.serial(
       const client = cluster.host("client").address;
       const clientsSeen = async () => {
         const answers = await pair.answers(pair.published("t"), 2 * PAIR.length, "/cgi-bin/client");
-        return answers.map((answer) => answer.replace(/ 10\.0\.0\.\d+$/, " ingress"));
+        return answers.map((answer) => answer.replace(/ 10\.64\.0\.\d+$/, " ingress"));
       };
       await pair.untilBothAnswer(pair.published("t"));
       t.deepEqual(await clientsSeen(), ["d ingress", "t ingress"]);
@@ -98,7 +98,7 @@ test.serial("routes, ports on one address, schedules and backups work beside Doc
     const nightly = "--mount source=data,target=/data --label tswarm.backup.schedule=@daily";
     t.regex(
       await tsctl(`${onDocker} --name db ${nightly}`),
-      /volume data may be created on a node that cannot .* d runs Docker/,
+      /volume data may be created on a node that cannot .* Node d runs Docker/s,
     );
     await pair.until("the list says so", async () => /not backed up.*d runs Docker/s.test(await tsctl("volume ls")));
     t.regex(await tsctl("volume backup data", [], 1), /node d runs Docker/);

@@ -183,7 +183,7 @@ async function refuseFeatures({ t, cluster }: Scene): Promise<void> {
     ["service", "update", "--label-add", "tswarm.at-most-one=true", "db"],
     ["network", "create", "--opt", "encryption=wireguard", "private"],
   ];
-  for (const args of ignoredByDocker) t.regex(await refusal(...args), /needs tswarm on all managers.* on d first/);
+  for (const args of ignoredByDocker) t.regex(await refusal(...args), /needs tswarm on all managers.* on d first/s);
 }
 
 /** Until the node has entered Raft, Docker refuses to demote it. */
