@@ -74,15 +74,14 @@ if (compileChanges() && names.some((name) => kindOf(name) !== "unit")) {
 const { pathOf, runsIn, select } = await import("./series/select.js");
 const seriesOf = (name: string): "promises" | "timed" | "any" =>
   (["promises", "timed"] as const).find((one) => runsIn(one, name)) ?? "any";
-for (const name of names) {
-  const series = seriesOf(name);
-  const { leftOut } = select(series === "any" ? "soak" : series);
-  const lack = leftOut.find((one) => one.names.includes(name));
-  if (lack) refuse(`test/${name}.test.ts cannot run, because ${lack.reason}; see docs/testing.md#what-a-clone-lacks`);
+const bySeries = Map.groupBy(names, seriesOf);
+for (const [series, members] of bySeries) {
+  for (const { names: lacking, reason } of select(series === "any" ? "soak" : series).leftOut) {
+    const name = members.find((one) => lacking.includes(one));
+    if (name) refuse(`test/${name}.test.ts cannot run, because ${reason}; see docs/testing.md#what-a-clone-lacks`);
+  }
   if (series !== "any" && !attempt(packagedNodePath))
-    refuse(`test/${name}.test.ts needs the set-up of the promises; run "npm run setup promises" as root`);
+    refuse(`test/${members[0]}.test.ts needs the set-up of the promises; run "npm run setup promises" as root`);
 }
-for (const series of new Set(names.map(seriesOf))) {
-  const files = names.filter((name) => seriesOf(name) === series).map(pathOf);
-  run("node_modules/.bin/ava", flags, { TEST_SERIES: series, TEST_FILES: files.join(" ") });
-}
+for (const [series, members] of bySeries)
+  run("node_modules/.bin/ava", flags, { TEST_SERIES: series, TEST_FILES: members.map(pathOf).join(" ") });

@@ -24,10 +24,17 @@ export function readBounded(path: string, maxBytes: number): Buffer {
   }
 }
 
+/**
+ * Whether a file's content was given in place of its path: several lines, or PEM, also in base64. An error must not
+ * quote such an argument, because the logs of pipelines would get a secret.
+ */
+export function looksLikeContent(path: string): boolean {
+  return /\n|-----BEGIN |^LS0tLS1CRUdJT/.test(path);
+}
+
 /** Reads the text of a PEM file. @throws UsageError that shows nothing of the file's content */
 export function readPem(path: string, flag: string): string {
-  // As it is, or in base64. The logs of pipelines must not get a private key.
-  if (/-----BEGIN |^LS0tLS1CRUdJT/.test(path))
+  if (looksLikeContent(path))
     throw new UsageError(
       `${flag}: the value must be the path of a PEM file, not its content; write the content to a file, and give the path of that file`,
     );

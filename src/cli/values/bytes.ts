@@ -1,5 +1,6 @@
 import { open } from "node:fs/promises";
 import { UsageError } from "../failure.js";
+import { looksLikeContent } from "./bounded-file.js";
 
 /**
  * Reads the bytes of a file, or of standard input for `-`.
@@ -26,8 +27,7 @@ export async function readBytes(
       chunks.push(bytes);
     }
   } catch (error) {
-    // The logs of pipelines must not get a secret that was given in place of its file.
-    if (/\n|^-----BEGIN /.test(path))
+    if (looksLikeContent(path))
       throw new UsageError(
         `${prefix}the argument must be the path of a file, not its content; to pass the content, pipe it to tsctl and give "-" as the path`,
       );

@@ -1,6 +1,7 @@
 /** The role manager brings the roles of nodes and the members of the log in line with the desired roles. It runs on the leader, for one term. */
 
 import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { withoutRetryAdvice } from "../../raft/node/errors.js";
 import { type Raft, RaftError } from "../../raft/node/raft.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Selector } from "../../store/watch-hub.js";
@@ -59,7 +60,7 @@ export class RoleManager implements Reconciler {
         for (const step of steps) await this.#perform(step);
       } catch (error) {
         if (!(error instanceof RaftError) || isTermOver(error)) throw error;
-        this.#logOnce([...blocked, error.message.replace(/: try again$/, "")]);
+        this.#logOnce([...blocked, withoutRetryAdvice(error)]);
         return this.#options.clock.now() + RETRY_MS;
       }
       // Another manager leads now, and continues.

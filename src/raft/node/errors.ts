@@ -27,6 +27,9 @@ export const wasRemoved = () => new RaftError("removed", "this manager was remov
 
 export const timedOut = (what: string) => new RaftError("timeout", `${what} timed out: try again`);
 
+/** Returns the message of an error for a log, whose reader has nothing to try again. */
+export const withoutRetryAdvice = ({ message }: Error): string => message.replace(/: try again$/, "");
+
 /** Converts the reason why the core has rejected a proposal to an error. */
 export function refusal(reason: ProposalRefusal): RaftError {
   switch (reason) {

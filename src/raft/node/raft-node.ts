@@ -11,7 +11,7 @@ import type { PeerStatus } from "../transport/transport.js";
 import { AppliedWaiters } from "./applied-waiters.js";
 import { type Booted, boot } from "./boot.js";
 import { proposeChange } from "./change-proposals.js";
-import { outcomeUnknown, refusal } from "./errors.js";
+import { outcomeUnknown, refusal, withoutRetryAdvice } from "./errors.js";
 import { LeadershipControl } from "./leadership-control.js";
 import { Lifecycle } from "./lifecycle.js";
 import { Listeners } from "./listeners.js";
@@ -388,8 +388,7 @@ export class RaftNode<Local> implements Raft<Local> {
         // The next leader commits the pending proposals shortly.
         await this.whenApplied(this.#core.lastIndex, this.#settings.electionTicks * this.#ticker.tickMs);
       } catch (error) {
-        // Nobody tries again here.
-        const cause = (error as Error).message.replace(/: try again$/, "");
+        const cause = withoutRetryAdvice(error as Error);
         this.#options.log(
           `raft: this manager stops without a completed handover to a new leader (${cause}); the other managers elect a leader by themselves, if they are a majority`,
           "warning",
