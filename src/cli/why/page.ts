@@ -27,6 +27,9 @@ const HEALTHY_EVENTS = 3;
 const NO_LOGS: ProblemLogs = { logs: undefined };
 const PREPOSITIONS: Partial<Record<Subject["kind"], string>> = { node: "on", service: "in", stack: "in" };
 
+type Row = readonly [label: string, text: string, mark?: string];
+const EMPTY_ROW: Row = ["", ""];
+
 /** A host with a path is an address. */
 function nounOf({ kind, name }: { readonly kind: string; readonly name: string }): string {
   return kind === "host" && name.includes("/") ? "address" : kind;
@@ -127,11 +130,12 @@ function problemLines(
 
 function findingLines(findings: readonly WordedFinding[]): readonly string[] {
   return columns(
-    findings.map(({ source, text, isDetail }, at) => [
-      findings[at - 1]?.source === source ? "" : source,
-      text,
-      isDetail ? "- " : "",
-    ]),
+    findings.flatMap(({ source, text, isDetail }, at): readonly Row[] => {
+      if (findings[at - 1]?.source !== source) return [[source, text]];
+      if (isDetail) return [["", text, "- "]];
+      // Deployments take several lines each, and would run together without an empty line.
+      return source === "deployments" ? [EMPTY_ROW, ["", text]] : [["", text]];
+    }),
   );
 }
 
@@ -144,9 +148,11 @@ function historyLines(history: readonly PastEvent[], nowMs: number): readonly st
   );
 }
 
-function columns(rows: readonly (readonly [label: string, text: string, mark?: string])[]): readonly string[] {
+function columns(rows: readonly Row[]): readonly string[] {
   const width = Math.max(0, ...rows.map(([label]) => label.length));
-  return rows.flatMap(([label, text, mark = ""]) => indented(text, `  ${label.padEnd(width)}  ${mark}`));
+  return rows.flatMap(([label, text, mark = ""]) =>
+    text === "" ? "" : indented(text, `  ${label.padEnd(width)}  ${mark}`),
+  );
 }
 
 function section(title: string, lines: readonly string[]): readonly string[] {

@@ -64,14 +64,23 @@ export function deploymentAccounts(
   return entries
     .slice(Math.max(0, last))
     .map((entry, at, shown) => {
-      const unnumbered = at === 0 ? "the" : at === shown.length - 1 ? "the latest" : "another";
-      return accountOf(snapshot, entry, nowMs, `${unnumbered} deployment`);
+      const ahead = shown.slice(0, at).findLast(({ deployment }) => !isOver(deployment!) && deployment!.release > 0);
+      return accountOf(snapshot, entry, nowMs, at === 0 ? "the deployment" : "a newer deployment", ahead?.deployment);
     })
     .reverse();
 }
 
-/** @param unnumbered names a deployment that has recorded no release */
-function accountOf(snapshot: ClusterSnapshot, entry: Entry, nowMs: number, unnumbered: string): DeploymentAccount {
+/**
+ * @param unnumbered names a deployment that has recorded no release
+ * @param ahead the release that is being deployed, for which this deployment may have to wait
+ */
+function accountOf(
+  snapshot: ClusterSnapshot,
+  entry: Entry,
+  nowMs: number,
+  unnumbered: string,
+  ahead: Deployment | undefined,
+): DeploymentAccount {
   const deployment = entry.deployment!;
   const { id, author, time, release, restores, blocker, undoFailure, undoNotes } = deployment;
   const ofRelease = release ? `the deployment of release ${release}` : unnumbered;
@@ -82,12 +91,14 @@ function accountOf(snapshot: ClusterSnapshot, entry: Entry, nowMs: number, unnum
     (undoFailure ? "failed, and could not be rolled back" : (STATES[deployment.state] ?? "has ended"));
   const lines = [...(blocker ? blockerAdvice(blocker) : []), ...entry.services.flatMap(waitLines), ...undoNotes];
   const more = lines.length > MAX_DETAILS ? [`and ${counted(lines.length - MAX_DETAILS, "more service")}`] : [];
+  const cause = blocker ? ` for ${blockerText(blocker, ahead?.release)}` : "";
+  const isFutile = deployment.state === State.INTERRUPTED && deployment.changes.length === 0;
   return {
     id,
     isOver: isOver(deployment),
     isWrong: deployment.state > State.RUNNING && ![State.SUCCEEDED, State.SUPERSEDED].includes(deployment.state),
     state,
-    title: `${what} (${author ? `by ${authorText(author)}, ` : ""}${age} ago) ${state}${blocker ? ` for ${blockerText(blocker)}` : ""}`,
+    title: `${what} (${author ? `by ${authorText(author)}, ` : ""}${age} ago) ${state}${isFutile ? " before it had changed anything" : cause}`,
     details: [...failureLines(snapshot, deployment), ...lines.slice(0, MAX_DETAILS), ...more],
   };
 }

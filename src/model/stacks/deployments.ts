@@ -60,8 +60,10 @@ export function releaseState(plan: DeploymentPlan, { state, failure, release }: 
   return failure ? ReleaseState.FAILED : ReleaseState.INTERRUPTED;
 }
 
-export function blockerText({ kind, service, author }: DeploymentBlocker): string {
+/** Completes "waits for …". @param release of the earlier deployment, where the caller knows it */
+export function blockerText({ kind, service, author }: DeploymentBlocker, release = 0): string {
   const what = kind === Kind.MIGRATION ? "migration" : "handover";
+  if (release > 0) return `release ${release} to finish the ${what} of ${service}`;
   return `the ${what} of ${service} in an earlier deployment by ${authorText(author)}`;
 }
 
