@@ -21,7 +21,7 @@ export const OLD_FILES_ANYWAY = "to give up the newer settings and deploy these 
 
 /** Refuses the removal of a held service's stack. Whoever removes it needs no advice on keeping its settings. */
 export function heldRemovalText({ name, stack }: HeldService): string {
-  return `nothing was removed, because service ${name} has been on hold since the cluster was recovered; a hold protects running tasks that the recovered cluster may have no record of; to remove the stack anyway, lift the hold with "${tsctl("recovery release", stack || name)}", and then repeat your command`;
+  return `nothing was removed, because service ${name} has been on hold since the cluster was recovered; the recovered state may be older than what runs on the nodes, so tswarm leaves these tasks alone until you have checked them; to remove the stack anyway, lift the hold with "${tsctl("recovery release", stack || name)}", and then repeat your command`;
 }
 
 /** Names a hold and the ways out of it. @param outcome what has become of the request, such as "nothing was changed" */

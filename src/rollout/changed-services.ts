@@ -62,7 +62,7 @@ function checkNotWider(before: Service, present: Service, spec?: ServiceSpec): v
     ? ["updated", "your Compose files"]
     : ["stopped or removed", `any service that replaces ${serviceName(present)} in your Compose files`];
   throw new ClientError(
-    `service ${serviceName(present)} was not ${outcome}, because it got a new access restriction${detail} after this deployment was planned; ${spec ? "the deployment would have dropped that restriction" : `a service that takes the place of ${serviceName(present)} would not have that restriction`}; add the restriction to ${place}, and deploy again`,
+    `service ${serviceName(present)} was not ${outcome}, because someone gave it a new access restriction${detail} after this deployment was planned; ${spec ? "the deployment would have dropped that restriction" : `if this deployment replaces ${serviceName(present)} by another service, that service would not have the restriction`}; add the restriction to ${place}, and deploy again`,
   );
 }
 

@@ -169,7 +169,7 @@ function keptServices(
     if (guards.includes(name))
       return {
         names: [name],
-        reason: `removing the new service ${name} would open the URLs that its access rules protect`,
+        reason: `a rollback would remove the new service ${name}; the requests for its URLs would then go to another service, which does not have the access rules of ${name}`,
       };
     const isMigrating = sparedBy(failed)(view.services.get(id)?.tasks ?? []);
     return isMigrating ? { names: [name], reason: `the new service ${name} ${MAY_BE_MIGRATING}` } : [];

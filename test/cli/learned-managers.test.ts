@@ -65,7 +65,7 @@ for (const flags of ["", "--read-only", "--stack shop"]) {
     t.not(typed.sockets.length, 0, "the typed address comes first");
 
     typed.close();
-    const stderr = `tsctl: using the manager ${own}, because tsctl cannot use the host ${typed.address}: connection refused\n`;
+    const stderr = `tsctl: continuing with the manager ${own}, because tsctl cannot use the host ${typed.address}: connection refused\n`;
     t.like(await tsctl("service ls"), { status: 0, stderr });
   });
 }

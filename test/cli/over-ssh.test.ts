@@ -61,7 +61,7 @@ test("a host without a manager is passed over, and a write that may have arrived
   t.like(withOneLine(await create()), {
     status: 0,
     stderr:
-      'tsctl: using the manager b, because tsctl cannot use the host a: no manager runs on a; to see why, log in to a and run "tsctl info"\n',
+      'tsctl: continuing with the manager b, because tsctl cannot use the host a: no manager runs on a; to see why, log in to a and run "tsctl info"\n',
   });
   t.is(second.requests("createNetwork").length, 1);
 });

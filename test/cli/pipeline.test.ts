@@ -61,7 +61,10 @@ test("a manager that is down is passed over, from a variable and from a context"
   const up = await door(t, cluster, () => false);
   const { stdout, stderr } = await pipeline(`${down},${up}`, "service ls");
   t.regex(stdout, /shop_web/);
-  t.true(stderr.startsWith(`tsctl: using the manager ${up}, because tsctl cannot use the host ${down}: `), stderr);
+  t.true(
+    stderr.startsWith(`tsctl: continuing with the manager ${up}, because tsctl cannot use the host ${down}: `),
+    stderr,
+  );
   t.is((await pipeline(`tcp://${up},tcp://${down}`, "service ls")).stderr, "");
   const none = await pipeline(`${down},${down}`, "service ls");
   t.is(none.status, 1);

@@ -54,7 +54,7 @@ export async function failingConnections(t: ExecutionContext, cluster: Cluster):
     );
     await untilShown(
       ["why", "worker.1"],
-      [/queue drops connections to port 5672 Cause: .* backlog of 2 has overflowed/],
+      [/service queue, which it calls, drops connections to port 5672 Cause: .* backlog of 2 has overflowed/],
     );
     await untilShown(
       ["net", "inspect", "db"],

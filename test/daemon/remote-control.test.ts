@@ -79,7 +79,7 @@ test("every manager enforces full and read-only client access, and revocation ta
   await until("the context uses the first manager", async () => {
     const text = await tsctl(elsewhere, "service", "ls");
     return (
-      text.includes(`using the manager ${begun.managerAddr}, because tsctl cannot use the host `) &&
+      text.includes(`continuing with the manager ${begun.managerAddr}, because tsctl cannot use the host `) &&
       /\bweb\b/.test(text)
     );
   });

@@ -189,7 +189,9 @@ async function loseManagers(bed: Bed): Promise<void> {
     t.is(status, 0, stderr);
     t.regex(
       stderr,
-      new RegExp(`^tsctl: using the manager root@host2, because tsctl cannot use the host root@host1: ${reason}`),
+      new RegExp(
+        `^tsctl: continuing with the manager root@host2, because tsctl cannot use the host root@host1: ${reason}`,
+      ),
     );
   };
   const change = "tsctl service update --detach --label-add at=$RANDOM web";

@@ -106,7 +106,7 @@ const DIFFERENCES: readonly Difference[] = [
     "another version",
     {},
     { conflicts: ["conf"] },
-    /^refuses .* --keep \.\/data\/conf .* --follow \.\/data\/conf .* \(a copy is saved\)$/,
+    /^refuses .* --keep \.\/data\/conf .* --follow \.\/data\/conf .* \.tswarm-replaced on the node$/,
   ],
   ["another version, with --follow of its folder", { says: { data: "follow" } }, { conflicts: ["conf"] }, /^refuses/],
   ["--follow", { says: { "data/conf": "follow" } }, { conflicts: ["conf"] }, /^replaces conf,restarts a$/],
@@ -272,6 +272,12 @@ asRoot("files from a node keep their owners, from whichever checkout they are se
     plan(node, PRIVATE, { ...ON_NODE, olderNodes: ["old"] }).stack.warnings.join(),
     /old runs a tswarm that is too old.*conf\/htpasswd/,
   );
+});
+
+asRoot("a file that is both mounted and a secret gets one line about its owners", (t) => {
+  const [node, mounts] = [privateCheckout(t, "node"), { a: ["./key:/key:ro"] }];
+  const { lines } = plan(node, mounts, { ...ON_NODE, ...running(plan(node, mounts, WITH_KEY)) });
+  t.is(lines.filter(([, text]) => text.includes("--take-owners")).length, 1);
 });
 
 asRoot("a laptop's files get no owners and no wider modes, and keep that until --take-owners", (t) => {

@@ -44,7 +44,9 @@ export async function chooseManager<Host>(choice: Choice<Host>): Promise<Reached
     if (problem === "") {
       withoutLeader?.session.close();
       for (const line of problems)
-        choice.onSkip?.(`using the manager ${choice.nameOf(host)}, because tsctl cannot use the host ${line}`);
+        choice.onSkip?.(
+          `continuing with the manager ${choice.nameOf(host)}, because tsctl cannot use the host ${line}`,
+        );
       return { host, session };
     }
     problems.push(`${choice.nameOf(host)}: ${problem}`);

@@ -156,11 +156,11 @@ function overflow({ tasksOf, service }: Evidence, callee: Service): Fault | unde
   const isMany = total >= Math.max(PAST_OVERFLOWS.count, PAST_OVERFLOWS.share * totalOf(tasks, "accepted"));
   const worst = listeners.toSorted((a, b) => b.drops - a.drops)[0];
   if (!worst || total === 0 || !(isNow || isMany)) return undefined;
-  const who = callee === service ? "it" : serviceName(callee);
+  const who = callee === service ? "it" : `service ${serviceName(callee)}, which it calls,`;
   return {
     kind: "backlog-overflow",
     summary: `${who} ${isNow ? "drops" : "has dropped"} connections to port ${worst.port}`,
-    cause: `${serviceName(callee)} accepts connections too slowly: its backlog of ${worst.backlog} has overflowed ${counted(total, "time")} since its tasks started; give it more workers or replicas, or a larger backlog`,
+    cause: `service ${serviceName(callee)} accepts connections too slowly: its backlog of ${worst.backlog} has overflowed ${counted(total, "time")} since its tasks started; give it more workers or replicas, or a larger backlog`,
     command: tsctl("top", serviceName(callee)),
   };
 }

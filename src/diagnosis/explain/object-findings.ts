@@ -59,7 +59,9 @@ export function serviceFindings(serviceCase: ServiceCase, slots: readonly Slot[]
   const hosts = nodes.filter((node) => !isDown(node)).map(({ id }) => hostOf(snapshot, id));
   const addresses = (service.endpoint?.virtualIps ?? []).flatMap(({ networkId, addr }) => {
     const network = snapshot.networks.get(networkId);
-    return network && !network.spec?.ingress ? `virtual IP ${bareAddress(addr)} on ${networkName(network)}` : [];
+    return network && !network.spec?.ingress
+      ? `virtual IP ${bareAddress(addr)} on network ${networkName(network)}`
+      : [];
   });
   const addressesOf = openAddresses(service, wanted);
   const ports = portRanges(service.endpoint?.ports ?? [], addressesOf).map(
@@ -109,7 +111,7 @@ export function taskFindings(
   const why = evicted ? ` (${readable(snapshot, evicted)})` : "";
   const desired = `its desired state is ${formatEnum(TaskState, task.desiredState)}`;
   const addresses = task.networks.flatMap(({ network, addresses: [address] }) =>
-    network && address ? `${bareAddress(address)} on ${networkName(network)}` : [],
+    network && address ? `address ${bareAddress(address)} on network ${networkName(network)}` : [],
   );
   const failures = slot.filter((other) => other !== task && isFailure(other));
   const hasTrouble = Boolean(task.status?.err || currentPortNote(snapshot, task) || whyHeldBack(task));

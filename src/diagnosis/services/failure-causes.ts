@@ -133,7 +133,10 @@ function startCause(serviceCase: ServiceCase, task: Task, { text: err, reason, m
   const name = serviceName(service);
   const node = snapshot.nodes.get(task.nodeId);
   const image = containerOf(task.spec)?.image ?? "";
-  const text = `it cannot start on ${hostOf(snapshot, task.nodeId)}: ${err || "the node has reported no error message"}`;
+  const host = hostOf(snapshot, task.nodeId);
+  const text = err
+    ? `it cannot start on ${host}: ${err}`
+    : `its task on ${host} has failed without an error message, so the cause is unknown`;
   if (node && image && engineProblem(node)) {
     const blames = { kind: "node", id: node.id, effect: "cannot start there" } as const;
     return { text, command: onHost(node, "tsctl doctor"), blames };

@@ -21,7 +21,7 @@ const LONG_RUN_MS = 3_600_000;
 export function scheduleSummary({ snapshot, service }: ServiceCase): string {
   const status = snapshot.schedules.get(service.id);
   const [run] = status?.active ?? [];
-  if (run) return `run ${run.number} is under way`;
+  if (run) return `its scheduled run ${run.number} is under way`;
   if (status?.restorePause) return "its schedule is paused since the cluster was restored";
   return status?.next ? `its next run is at ${timeText(status.next)}` : idleText(service);
 }

@@ -30,7 +30,8 @@ const LACKED_BY_SOME: Readonly<Record<string, (plugin: NeededPlugin) => string>>
   // In the middle of an upgrade the nodes that have a feature may be of no use, as for the task of a global service.
   Feature: ({ name, advice }) => advice ?? `the tswarm on some nodes is too old for ${name}; upgrade these nodes`,
   // The nodes that have a configuration may be of no use, because of a constraint or for the task of a global service.
-  [CONFIG_PLUGIN]: ({ name }) => `some nodes lack the network configuration named ${name}; ${configRemedy(name)}`,
+  [CONFIG_PLUGIN]: ({ name }) =>
+    `some nodes lack the network configuration named ${name}, which the scheduler counts as a missing plugin; ${configRemedy(name)}`,
   // Nodes that allow no devices report none, so it is not known whether any node has the device.
   Device: ({ name }) =>
     `the service's nodes lack the device ${name}; connect the device to a node, or correct the path`,

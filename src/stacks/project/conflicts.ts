@@ -10,6 +10,8 @@ import { shortList } from "../compose/warnings.js";
 import type { PathLine } from "./mount-edits.js";
 import type { FolderPlan, FollowedFiles } from "./plan.js";
 
+const SAVED = "that flag overwrites the other version, after saving it in a folder .tswarm-replaced on the node";
+
 /** What a node has answered about the files of one mounted path. */
 export interface FilesComparison extends CompareFilesResponse {
   readonly followed: FollowedFiles;
@@ -97,14 +99,16 @@ function conflictText(followed: FollowedFiles, paths: readonly string[]): string
   const names = paths.map((path) => nameIn(followed, path));
   const first = quote(names[0]!);
   const each = names.length > 1 ? "for each, " : "";
-  const replace = `--follow ${first} to overwrite that version with yours (a copy is saved)`;
+  const replace = `--follow ${first} to use yours instead; ${SAVED}`;
   if (isInPlace) {
     return `your ${shortList(names)} differs from the version on node ${nodeName}; the application may have changed it there; ${each}add --keep ${first} to keep the node's version, or ${replace}`;
   }
   const copy = `tsctl cp ${quote(`${use.service.name}:${posix.join(use.mount.target, paths[0]!)}`)} ${first}`;
-  const before = isDeployed ? "" : `undo your edit of ${first}, start the service with "tsctl up", and then `;
+  const keep = isDeployed
+    ? `to keep the service's version, run "${copy}"`
+    : `to keep the service's version, first undo your edit, so that "tsctl up" can start the service; then fetch the file with "${copy}"`;
   const [was, repeat] = names.length > 1 ? ["were", "; do one of these for each file"] : ["was", ""];
-  return `${shortList(names)} ${was} changed both in your project folder and inside service ${use.service.name}; to keep the service's version, ${before}run "${copy}"; to overwrite the service's version with yours, add --follow ${first} (a copy is saved)${repeat}`;
+  return `${shortList(names)} ${was} changed both in your project folder and inside service ${use.service.name}; ${keep}; to use your version instead, add --follow ${first}; ${SAVED}${repeat}`;
 }
 
 function changeLines({ followed, changed, replaced }: ComparisonOutcome): PathLine[] {

@@ -108,7 +108,8 @@ export function planFolder(stack: Stack, given: Omit<FolderInput, "stack" | "hid
     },
     lines: [
       ...[...contents].map(([name, { text }]): PathLine => [name, text]).sort(),
-      ...owners.lines,
+      // A file that is used twice, such as for a secret and for a mount, has added the same line twice.
+      ...new Map(owners.lines.map((line) => [line.join("\n"), line])).values(),
       ...unmounted.map(
         ({ name, volume, inPlace }): PathLine => [name, `not mounted, stays in ${inPlace?.source ?? volume}`],
       ),

@@ -126,7 +126,7 @@ const INCIDENTS: readonly Case[] = [
       web: calling(DB_VIP, 5432, { open: 10, unanswered: 20 }),
       db: { ...on("0.0.0.0", { queued: 129 }), totals: { overflows: 4 } },
     },
-    /^backlog-overflow: db drops connections to port 5432: .* backlog of 128 has overflowed 4 times/,
+    /^backlog-overflow: service db, which it calls, drops connections to port 5432: .* backlog of 128 has overflowed 4 times/,
   ],
   [
     "a backlog that was full",

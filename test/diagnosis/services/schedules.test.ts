@@ -67,7 +67,11 @@ const CASES: Readonly<Record<string, readonly [Status, (of: Service) => Task[], 
     (of) => [task(of)],
     /^warning: its last run did not finish: run 4 was stopped .*: tsctl job logs report 4$/,
   ],
-  "while a run finds no node": [ACTIVE, (of) => [pending(of, "no suitable node")], /^error: run 4 is under way: /],
+  "while a run finds no node": [
+    ACTIVE,
+    (of) => [pending(of, "no suitable node")],
+    /^error: its scheduled run 4 is under way: /,
+  ],
   "with a bad label": [
     { problem: "label x is unknown" },
     () => [],
