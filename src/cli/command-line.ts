@@ -66,9 +66,10 @@ async function dockerHint(error: unknown, program: Command, args: readonly strin
   const option = word.split("=", 1)[0]!;
   const instead = alternativeToOption(program, args, option);
   if (instead) return `${option}: use ${instead} to add to an existing service`;
-  const isOfService = args.includes("service") || args.includes("svc");
+  const isOfService = command === "service" || command === "svc";
+  const rest = args.slice(commandAt(args) + 1);
   const reason = isOfService
-    ? (await import("./service/refused-flags.js")).whyRefused(option)
+    ? (await import("./service/refused-flags.js")).whyRefused(option, rest[commandAt(rest)] ?? "")
     : alternativeToComposeFlag(args, option);
   // Compose's --timeout 30 has been rewritten for the parser.
   return reason && `${option.replace(/^--stop-timeout$/, "--timeout")}: ${reason}`;

@@ -62,6 +62,8 @@ const wrongUsage: readonly (readonly [readonly string[], RegExp])[] = [
   [["service", "scale", "web"], /"web" is not SERVICE=REPLICAS/],
   [["service", "update", "web"], /nothing to update/],
   [["service", "create", "-v", "data:/data", "--image", "web"], /-v: a service takes --mount instead/],
+  [["service", "update", "-v", "data:/data", "web"], /-v: a service takes --mount-add instead/],
+  [["service", "ls", "--no-wait"], /unknown option '--no-wait'/],
   [["service", "update", "web", "--no-wait"], /--no-wait: .* use --detach/],
   [["service", "update", "web", "--rollback", "--force"], /--rollback cannot be combined with other changes/],
   [["service", "update", "web", "--publish-rm", "443"], /--publish-rm: the service does not publish 443\/tcp/],

@@ -13,13 +13,20 @@ const REASONS: Readonly<Record<string, string>> = {
   "--isolation": "only supported for Windows containers",
 };
 
-const MOUNT = "a service takes --mount instead, as in --mount source=VOLUME,target=/PATH";
-/** Flags of `docker run` and of `tsctl up` that people try with a service. */
-const OF_OTHER_COMMANDS: Readonly<Record<string, string>> = {
-  "-v": MOUNT,
-  "--volume": MOUNT,
-  "--no-wait": "to exit without waiting for the service, use --detach",
-};
+function mountHints(flag: string): Readonly<Record<string, string>> {
+  const hint = `a service takes ${flag} instead, as in ${flag} source=VOLUME,target=/PATH`;
+  return { "-v": hint, "--volume": hint };
+}
+
+const DETACH_HINT = { "--no-wait": "to exit without waiting for the service, use --detach" };
+
+/** Flags of `docker run` and of `tsctl up` that people try with a service, by the subcommands that have a counterpart. */
+const OF_OTHER_COMMANDS: ReadonlyMap<string, Readonly<Record<string, string>>> = new Map([
+  ["create", { ...mountHints("--mount"), ...DETACH_HINT }],
+  ["update", { ...mountHints("--mount-add"), ...DETACH_HINT }],
+  ["scale", DETACH_HINT],
+  ["rollback", DETACH_HINT],
+]);
 
 /** The flags that tsctl has only for containers, each with the reason why a process does not need it. */
 export const CONTAINERS_ONLY: Readonly<Record<string, string>> = {
@@ -52,11 +59,12 @@ export const CONTAINERS_ONLY: Readonly<Record<string, string>> = {
 /**
  * Explains why tsctl does not have a flag.
  * @param option the flag as it was typed, also with =VALUE
+ * @param subcommand of `tsctl service`
  * @returns why tsctl does not know it; undefined for a flag that docker does not know either
  */
-export function whyRefused(option: string): string | undefined {
+export function whyRefused(option: string, subcommand = "create"): string | undefined {
   const flag = option.split("=", 1)[0]!;
-  return [REASONS, OF_OTHER_COMMANDS].find((reasons) => Object.hasOwn(reasons, flag))?.[flag];
+  return [REASONS, OF_OTHER_COMMANDS.get(subcommand) ?? {}].find((reasons) => Object.hasOwn(reasons, flag))?.[flag];
 }
 
 /** The Docker flags that tsctl does not have, for the test that compares tsctl's flags with Docker's. */
