@@ -97,7 +97,7 @@ for (const [name, harm] of Object.entries({
     t.like(second, { damaged: [id, second.id], remedy: "" });
     t.regex(second.cause, /volume-data is damaged: 1 data file is missing or cut short$/);
     await t.throwsAsync(restore(bed, id), {
-      message: /^backup \w+ cannot be restored, .* is damaged: .*; choose another/,
+      message: /^backup \w+ cannot be restored, .* is damaged: .*: choose another/,
     });
     t.like(await run(bed, PREPARE, COPY, VERIFY, PRUNE), { cause: "", warnings: [] });
     await assertWhole(t, bed, id);
