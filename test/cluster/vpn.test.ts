@@ -182,7 +182,7 @@ step("a node stays on the mesh while its interface is gone", async (t) => {
   await tailnet.down("host2");
   await bed.cluster.until("host2 has noticed it", () => logOf("host2").includes("settings have changed"));
   const report = await doctor("host2");
-  t.regex(report, /tailscale0 with the address 100\.64\.0\.2 is missing/);
+  t.regex(report, /tailscale0 with the address 100\.64\.0\.2 is\s+missing/);
   await tailnet.up("host2");
   await bed.cluster.until("host2 has noticed that too", () => logOf("host2").includes(`${LINK} present`));
   await untilWhole(t);
