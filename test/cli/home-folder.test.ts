@@ -1,5 +1,5 @@
 /** Tests tsctl for a user whose home folder or contexts cannot be read. Needs root, to become that user. */
-import { chmodSync, writeFileSync } from "node:fs";
+import { chmodSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { temporaryDirectory } from "../temporary-directory.js";
@@ -32,4 +32,12 @@ asRoot("unreadable contexts stop only the commands that need a cluster", async (
   t.is((await asNobody("completion bash", env)).status, 0);
   for (const line of ["node ls", "service rm web", "docker-context"])
     t.regex((await asNobody(line, env)).stderr, /^tsctl: cannot read the contexts file .*\(EACCES\)/, line);
+});
+
+test("a setup that is refused leaves nothing in the home folder", async (t) => {
+  const HOME = temporaryDirectory(t);
+  const { status, stderr } = await start(["setup", "a"], { HOME, PATH: HOME }).outcome;
+  t.regex(stderr, /\bssh\b/);
+  t.is(status, 1);
+  t.deepEqual(readdirSync(HOME), []);
 });

@@ -1,6 +1,6 @@
 /** Changes the file of contexts. */
 
-import { accessSync, constants, mkdirSync } from "node:fs";
+import { accessSync, constants, existsSync, mkdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { formatSocketAddress, type SshSocket, sshAddress } from "../../client/socket-address.js";
 import { type SshHost, sshUrl } from "../../client/ssh/host.js";
@@ -74,17 +74,32 @@ export function writeContexts(env: Environment, contexts: Contexts): void {
   withFile(env, (file) => replaceFileSync(file, text, { temporary: `${file}.${process.pid}` }));
 }
 
-/** Lets a command fail before its work, if it could not save a context afterwards. @throws CommandError */
+/**
+ * Lets a command fail before its work, if it could not save a context afterwards. It creates nothing, because the
+ * command may still be refused or declined.
+ * @throws CommandError
+ */
 export function checkContextsWritable(env: Environment): void {
-  withFile(env, (file) => accessSync(dirname(file), constants.W_OK | constants.X_OK));
+  explainingErrors(env, (file) => {
+    let folder = dirname(file);
+    while (!existsSync(folder) && dirname(folder) !== folder) folder = dirname(folder);
+    // The slash makes the check fail for a file.
+    accessSync(`${folder}/`, constants.W_OK | constants.X_OK);
+  });
 }
 
 function withFile<T>(env: Environment, write: (file: string) => T): T {
+  return explainingErrors(env, (file) => {
+    mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
+    return write(file);
+  });
+}
+
+function explainingErrors<T>(env: Environment, use: (file: string) => T): T {
   const file = contextsFile(env);
   if (file === undefined) throw new CommandError("cannot locate the contexts file; set HOME or TSWARM_CONFIG");
   try {
-    mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
-    return write(file);
+    return use(file);
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
     if (code === undefined) throw new CommandError(`cannot write the contexts file; ${message}`);
