@@ -11,6 +11,7 @@ import {
   alternativeToCommand,
   alternativeToComposeFlag,
   alternativeToOption,
+  answerToSubcommand,
   commandAt,
   translateDockerArguments,
 } from "./docker-compatibility.js";
@@ -62,7 +63,8 @@ async function dockerHint(error: unknown, program: Command, args: readonly strin
   const command = args[commandAt(args)] ?? "";
   const otherCommand = error.exitCode === 0 ? undefined : alternativeToCommand(command, args);
   if (otherCommand) return `unknown command ${command}; ${otherCommand}`;
-  if (what !== "option") return undefined;
+  const otherSubcommand = error.exitCode === 0 ? undefined : answerToSubcommand(args);
+  if (otherSubcommand || what !== "option") return otherSubcommand;
   const option = word.split("=", 1)[0]!;
   const instead = alternativeToOption(program, args, option);
   if (instead) return `${option}: use ${instead} to add to an existing service`;

@@ -52,6 +52,14 @@ const ALTERNATIVES: Readonly<Record<string, string>> = {
   watch: NO_WATCH,
 };
 
+/** Subcommands that people guess, although docker does not have them either. */
+const GUESSED_SUBCOMMANDS: Readonly<Record<string, string>> = {
+  "node drain": 'use "tsctl node update --availability drain NODE"',
+  "service exec": 'use "tsctl exec SERVICE COMMAND"',
+  "service restart": 'use "tsctl service update --force SERVICE"',
+  "service stop": 'use "tsctl service scale SERVICE=0", or "tsctl stop SERVICE" in the folder of a Compose project',
+};
+
 /** Compose takes these before its command. */
 const PROJECT_FLAG = /^(?:-[fp]|--(?:file|project-name|project-directory|env-file|profile))$/;
 
@@ -126,6 +134,14 @@ export function alternativeToComposeFlag(args: readonly string[], option: string
 export function alternativeToCommand(word: string, args: readonly string[]): string | undefined {
   if (word !== args[commandAt(args)]) return undefined;
   return Object.hasOwn(ALTERNATIVES, word) ? ALTERNATIVES[word] : undefined;
+}
+
+/** Returns the whole message for a subcommand that tsctl does not have; undefined where there is nothing to advise. */
+export function answerToSubcommand(args: readonly string[]): string | undefined {
+  const typed = args.slice(commandAt(args), commandAt(args) + 2).join(" ");
+  return Object.hasOwn(GUESSED_SUBCOMMANDS, typed)
+    ? `unknown command ${typed}; ${GUESSED_SUBCOMMANDS[typed]}`
+    : undefined;
 }
 
 /**

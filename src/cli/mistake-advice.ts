@@ -59,6 +59,10 @@ const PLAIN_WORDS: readonly (readonly [RegExp, string])[] = [
     "failed to start, because no node can run containers; ",
   ],
   [
+    /failed to start: no suitable node \(missing plugin on \d+ nodes?\): (no node allows [^:;]+): /g,
+    "failed to start, because $1; ",
+  ],
+  [
     /^the command was aborted: connection dropped.*/,
     "the command was aborted, because the connection to the manager was lost; the command's exit status is unknown; this happens when the manager stops, the network fails, or your client certificate is revoked",
   ],

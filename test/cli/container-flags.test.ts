@@ -4,12 +4,13 @@ import { join } from "node:path";
 import test from "ava";
 import type { ContainerSpec, ServiceSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { UsageError } from "../../src/cli/failure.js";
-import { refuseImageAsArgument, refuseImageAsProgram } from "../../src/cli/service/misplaced-image.js";
+import { refuseImageAsArgument, refuseImageAsProgram, withImageAdvice } from "../../src/cli/service/misplaced-image.js";
 import { CONTAINERS_ONLY } from "../../src/cli/service/refused-flags.js";
 import { draftService } from "../../src/cli/service/spec/create.js";
 import { mountText } from "../../src/cli/service/spec/mounts.js";
 import { emptyContainer } from "../../src/cli/service/spec/runtime.js";
 import { asksForChange, readServiceUpdate } from "../../src/cli/service/spec/update.js";
+import { ClientError } from "../../src/operations/failure.js";
 import { temporaryDirectory } from "../temporary-directory.js";
 import { processService } from "./fixtures.js";
 
@@ -275,6 +276,17 @@ test("a process is refused what only containers have, each with its reason", (t)
     Object.entries(CONTAINERS_ONLY).map(([flag, reason]) => [flag, `${flag}: ${reason}`]),
   );
   t.false(asksForChange({ resolveImage: false }, []), "it changes nothing by itself");
+});
+
+test("the failure of a program that may have been meant as an image names --image", (t) => {
+  const isAdvised = (line: string, count: number, flags: Flags = {}): boolean => {
+    const typed = `service create --name web ${line}`.split(" ");
+    const error = withImageAdvice(new ClientError("it failed"), { typed, args: typed.slice(-count), flags }, "web");
+    return /^it failed; .*"tsctl service rm web".* --image busybox$/.test((error as Error).message);
+  };
+  t.true(isAdvised("busybox sleep 5 --replicas 2", 5));
+  t.false(isAdvised("-- busybox sleep 5", 3));
+  t.false(isAdvised("--image alpine busybox sleep 5", 3, { image: "alpine" }));
 });
 
 test("a misplaced image is rejected with the corrected command line", (t) => {

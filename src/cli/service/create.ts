@@ -6,7 +6,7 @@ import type { Action } from "../invocation.js";
 import { printChanged } from "../render/list.js";
 import { findForDraft } from "./find-references.js";
 import { resolveFor, warnOfImages } from "./image-warnings.js";
-import { refuseImageAsProgram } from "./misplaced-image.js";
+import { refuseImageAsProgram, withImageAdvice } from "./misplaced-image.js";
 import { warnOfPorts } from "./port-warnings.js";
 import { addWaitFlags, readWaitFlags, waitForService } from "./progress/wait.js";
 import { addCreateFlags, completeDraft, draftService } from "./spec/create.js";
@@ -30,7 +30,10 @@ export const createService: Action = async (invocation) => {
   printChanged(invocation, [{ id: service.id, name }], "id");
   await warnOfPorts(invocation, connection, spec, undefined, said);
   const awaited = { id: service.id, name, needsAllReplicas: true };
-  return waiting.detach ? undefined : waitForService(invocation, connection, awaited, waiting);
+  if (waiting.detach) return undefined;
+  return waitForService(invocation, connection, awaited, waiting).catch((error: unknown) => {
+    throw withImageAdvice(error, invocation, name);
+  });
 };
 
 /** Defines `tsctl service create` and its flags. */

@@ -2,6 +2,7 @@
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { looksLikeImage, normalizedName, parseImage } from "../../model/images/image-reference.js";
 import { readWorkload } from "../../model/workload.js";
+import { ClientError } from "../../operations/failure.js";
 import { serviceName } from "../../operations/objects.js";
 import { UsageError } from "../failure.js";
 import type { Invocation } from "../invocation.js";
@@ -18,6 +19,23 @@ export function refuseImageAsProgram({ args, flags, typed }: Pick<Invocation, "a
   throw new UsageError(
     `${first} looks like an image, not a program; to use it as the image, run "${line.map(quote).join(" ")}"`,
   );
+}
+
+/**
+ * Explains the failure of `service create --name web nginx`. An image without a tag cannot be told from a program, so
+ * it has run as one.
+ */
+export function withImageAdvice(
+  error: unknown,
+  { args, flags, typed }: Pick<Invocation, "args" | "flags" | "typed">,
+  service: string,
+): unknown {
+  const [first = ""] = args;
+  const isExplicit = flags.image !== undefined || flags.runtime !== undefined || typed.at(-args.length - 1) === "--";
+  if (!(error instanceof ClientError) || isExplicit || !parseImage(first) || error.message.includes("--image"))
+    return error;
+  error.message += `; without --image, tsctl has run ${first} as a program on the host, with the words after it as its arguments; if ${first} is an image, remove the service with "tsctl service rm ${service}", and create it again with --image ${first}`;
+  return error;
 }
 
 /** Rejects an image in the place of an argument. @throws UsageError for `service update web nginx:1.28`, unless the word may be an argument */

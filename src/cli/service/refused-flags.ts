@@ -13,17 +13,30 @@ const REASONS: Readonly<Record<string, string>> = {
   "--isolation": "only supported for Windows containers",
 };
 
-function mountHints(flag: string): Readonly<Record<string, string>> {
-  const hint = `a service takes ${flag} instead, as in ${flag} source=VOLUME,target=/PATH`;
+/** What to type instead, by flag. */
+type Hints = Readonly<Record<string, string>>;
+
+function mountHints(flag: string): Hints {
+  const hint = `a service takes ${flag} instead, as in ${flag} source=VOLUME,target=/PATH for a volume, or ${flag} type=bind,source=/FOLDER,target=/PATH for a folder of the host`;
   return { "-v": hint, "--volume": hint };
 }
 
-const DETACH_HINT = { "--no-wait": "to exit without waiting for the service, use --detach" };
+const RUN_HINTS: Hints = {
+  "--restart": "a service takes --restart-condition instead, with the value any (the default), on-failure or none",
+  "--cpus": "a service takes --limit-cpu instead",
+  "-m": "a service takes --limit-memory instead",
+  "--memory": "a service takes --limit-memory instead",
+};
+
+const DETACH_HINT: Hints = { "--no-wait": "to exit without waiting for the service, use --detach" };
 
 /** Flags of `docker run` and of `tsctl up` that people try with a service, by the subcommands that have a counterpart. */
-const OF_OTHER_COMMANDS: ReadonlyMap<string, Readonly<Record<string, string>>> = new Map([
-  ["create", { ...mountHints("--mount"), ...DETACH_HINT }],
-  ["update", { ...mountHints("--mount-add"), ...DETACH_HINT }],
+const OF_OTHER_COMMANDS: ReadonlyMap<string, Hints> = new Map<string, Hints>([
+  ["create", { ...mountHints("--mount"), "--net": "a service takes --network instead", ...RUN_HINTS, ...DETACH_HINT }],
+  [
+    "update",
+    { ...mountHints("--mount-add"), "--net": "a service takes --network-add instead", ...RUN_HINTS, ...DETACH_HINT },
+  ],
   ["scale", DETACH_HINT],
   ["rollback", DETACH_HINT],
 ]);
