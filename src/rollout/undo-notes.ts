@@ -5,12 +5,8 @@ import { isArchiveSecret } from "../model/stacks/project-files.js";
 import { readWorkload } from "../model/workload.js";
 import { routeSecrets } from "./plan/payload-versions.js";
 
-/** Ends the note on a migration. tsctl tells by these words that the undo was partial. */
-export const MIGRATIONS_STAY = "migrations are not undone";
-
 const PUTS_BACK = "puts back the earlier";
-const WHY_IT_MATTERS =
-  "this matters only if you were replacing a password or a key, because the old one is in use again";
+const WHY_IT_MATTERS = "if you were replacing a leaked password or key, the leaked one is now in use again";
 
 /** Completes "the rollback …", with names but no value. It is empty if no secret and no variable goes back. */
 export function returningValues(present: ServiceSpec, earlier: ServiceSpec): readonly string[] {

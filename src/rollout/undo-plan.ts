@@ -9,6 +9,7 @@ import {
   UndoTarget,
 } from "../api/generated/tswarm/v1/deployments.js";
 import { isJob } from "../model/service-spec.js";
+import { MIGRATIONS_STAY } from "../model/stacks/deployments.js";
 import { isStopped } from "../model/stacks/handover-stop.js";
 import { isStoppedByUser } from "../model/stacks/user-stop.js";
 import { MAY_BE_MIGRATING, rollbackNote } from "../model/status/update-wording.js";
@@ -21,7 +22,7 @@ import { isRolledBack } from "./progress/concurrent-changes.js";
 import type { StackView } from "./progress/stack-view.js";
 import type { RolloutPlan, RolloutService } from "./steps.js";
 import { convertingSuccessor, keptImages, sparedBy } from "./undo-limits.js";
-import { isRouteSecret, MIGRATIONS_STAY, returningValues, servicesText, valueNotes } from "./undo-notes.js";
+import { isRouteSecret, returningValues, servicesText, valueNotes } from "./undo-notes.js";
 
 export interface Undo {
   readonly plan: RolloutPlan;

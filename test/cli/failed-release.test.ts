@@ -44,6 +44,16 @@ const CASES: Readonly<Record<string, Case>> = {
       "- shop_cache, shop_db were not changed, and run release 1.",
     ],
   },
+  "a service whose new tasks keep failing is not said to run the earlier release as before": {
+    deployment: { release: 2, changes: [change("updated", "shop_db"), change("updated", "shop_web")] },
+    running: { shop_db: [2], shop_web: [1] },
+    withNewSettings: ["shop_db", "shop_web"],
+    lines: [
+      LIST,
+      "- shop_web has the new settings, but its running tasks are still those of release 1.",
+      "- shop_db runs the new release 2.",
+    ],
+  },
   "a single service needs no list": {
     deployment: { release: 2, changes: [change("updated", "shop_web")] },
     running: { shop_web: [2] },

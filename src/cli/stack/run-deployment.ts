@@ -177,6 +177,9 @@ async function stoppedNote(connection: Connection, { stack, origin, handovers }:
   return `${stopped.length === 1 ? "service" : "services"} ${stopped.map(serviceName).join(", ")} ${stopped.length === 1 ? "stays" : "stay"} stopped, because the deployment was in the middle of replacing ${stopped.length === 1 ? "it with a new service" : "them with new services"}; ${advice}`;
 }
 
+const INTERRUPTED_UNDO =
+  "the automatic rollback was interrupted; the services that it had already changed go on rolling back, but it changes no further service";
+
 /** Reads what runs after a failed deployment. */
 async function failureOf(
   connection: Connection,
@@ -193,7 +196,7 @@ async function failureOf(
   ]);
   const notes = [
     failure!.isOld ? `service ${failure!.service} was down before this deployment too` : "",
-    state === State.INTERRUPTED ? "stopped waiting for the rollback" : "",
+    state === State.INTERRUPTED ? INTERRUPTED_UNDO : "",
     state === State.SUPERSEDED ? supersededText(deployment) : "",
     stopped,
   ].filter(Boolean);

@@ -12,9 +12,12 @@ import type {
 import { clusterRefusalLines } from "../../diagnosis/ingress/refusal-findings.js";
 import { routesOf } from "../../diagnosis/ingress/routes.js";
 import { causeWithOutput, type Subject, type WordedProblem } from "../../diagnosis/problem.js";
+import { isSettled } from "../../diagnosis/services/service-problems.js";
 import { gapsOf } from "../../diagnosis/unanswered-sources.js";
 import { wordsOf } from "../../model/findings/finding.js";
 import { counted } from "../../model/text/format.js";
+import { nameList } from "../../operations/name-list.js";
+import { serviceName } from "../../operations/objects.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
 import { causeLines, firstSentence, furtherLines, NEXT } from "../render/cause.js";
 import { commandLines, indented, wrapped } from "../render/paragraphs.js";
@@ -74,12 +77,23 @@ export function clusterPage(
   const unanswered = gapsOf(snapshot, nowMs);
   const calm = `${calmText(unanswered)} with ${counted(services.size, "service")}${routes} and ${counted(nodes.size, "node")}.`;
   return page([
-    problems.length === 0 ? wrapped(calm) : [],
+    problems.length === 0 ? wrapped(calm + changesText(snapshot, nowMs)) : [],
     ...problems.map((problem) => problemLines(problem, logsOf(problem), nowMs)),
     seenLines(snapshot),
     ...clusterRefusalLines(snapshot).map((line) => wrapped(line)),
     unansweredLines(unanswered),
   ]);
+}
+
+/** A waiting task becomes a problem only after some seconds. Until then, the page must not imply that it runs. */
+function changesText(snapshot: ClusterSnapshot, nowMs: number): string {
+  if (isLeaderless(snapshot)) return "";
+  const names = [...snapshot.services.values()]
+    .filter((service) => !isSettled({ snapshot, service, nowMs }))
+    .map(serviceName);
+  if (names.length === 0) return "";
+  const [noun, is] = names.length > 1 ? ["services", "are"] : ["service", "is"];
+  return ` However, a change is under way, and the ${noun} ${nameList(names)} ${is} not ready yet.`;
 }
 
 function seenLines(snapshot: ClusterSnapshot): readonly string[] {

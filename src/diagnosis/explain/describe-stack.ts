@@ -1,13 +1,15 @@
 /** Describes a stack by the problems of its services, and by its deployments. This module is pure. */
 
+import { isStoppedByUser } from "../../model/stacks/user-stop.js";
 import { counted } from "../../model/text/format.js";
-import { isUpdating } from "../../model/updates/last-converged.js";
 import { NotFoundError } from "../../operations/failure.js";
+import { nameList } from "../../operations/name-list.js";
+import { serviceName } from "../../operations/objects.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
 import { findProblems } from "../find-problems.js";
 import { isAboutNetworkOf } from "../network/filling-networks.js";
 import type { WordedProblem } from "../problem.js";
-import { diagnoseService } from "../services/service-problems.js";
+import { isSettled } from "../services/service-problems.js";
 import { deploymentAccounts } from "../stacks/deployment-summaries.js";
 import { unfinishedStarts } from "../stacks/release-problems.js";
 import { isStack, schemaMigrationNotes, servicesOfStack, wayBackOf } from "../stacks/stacks.js";
@@ -18,9 +20,10 @@ import { DETAIL, findingOf } from "./explanation.js";
 export function describeStack(snapshot: ClusterSnapshot, stack: string, nowMs: number): Description {
   if (!isStack(snapshot, stack)) throw new NotFoundError(`no such stack: ${stack}`);
   const services = servicesOfStack(snapshot, stack);
-  const settled = services.filter(
-    (service) => !isUpdating(service) && diagnoseService({ snapshot, service, nowMs }).isComplete,
-  );
+  const stopped = services.filter(({ spec }) => isStoppedByUser(spec));
+  const started = services.filter((service) => !stopped.includes(service));
+  const settled = started.filter((service) => isSettled({ snapshot, service, nowMs }));
+  const ofStopped = stopped.length > 0 ? `, and ${nameList(stopped.map(serviceName))} stopped by "tsctl stop"` : "";
   const missing = snapshot.deployments?.stacks.find((one) => one.stack === stack)?.missing?.names ?? [];
   const accounts = deploymentAccounts(snapshot, stack, nowMs);
   const open = accounts.find(({ isOver }) => !isOver);
@@ -34,7 +37,7 @@ export function describeStack(snapshot: ClusterSnapshot, stack: string, nowMs: n
     subject: { kind: "stack", id: stack, name: stack },
     summary:
       (services.length > 0
-        ? `${settled.length} of ${counted(services.length + missing.length, "service")} ready`
+        ? `${settled.length} of ${counted(started.length + missing.length, "service")} ready${ofStopped}`
         : "it has no service") + news,
     problems: problems.length > 0 || open ? problems : unfinishedStarts(snapshot, stack),
     findings: [
@@ -44,7 +47,7 @@ export function describeStack(snapshot: ClusterSnapshot, stack: string, nowMs: n
       ]),
       ...schemaMigrationNotes(wayBackOf(snapshot, stack)).map((text) => findingOf("deployments", "schema", text)),
     ],
-    isChanging: open !== undefined || settled.length < services.length,
+    isChanging: open !== undefined || settled.length < started.length,
   };
 }
 

@@ -213,17 +213,19 @@ function describeNode(rules: RuleRunner, node: Node): Description {
   const { snapshot, nowMs } = rules;
   const { id } = node;
   const state = node.status?.state ?? NodeState.UNKNOWN;
-  const running = (snapshot.tasksByNode.get(id) ?? []).filter((task) => stateOf(task) === TaskState.RUNNING).length;
+  const running = (snapshot.tasksByNode.get(id) ?? []).filter((task) => stateOf(task) === TaskState.RUNNING);
   // The cluster's list knows what a problem does to services, but joins those that many nodes have.
   const listed = new Map(findProblems(snapshot, nowMs).map((problem) => [problem.key, problem]));
   const own = nodeDiagnosis(snapshot, nowMs)(node).map((problem) => listed.get(problem.key) ?? problem);
   return {
     subject: { ...nodeSubject(node), kind: "node" },
     summary:
-      state === NodeState.READY ? `ready, with ${counted(running, "running task")}` : formatEnum(NodeState, state),
+      state === NodeState.READY
+        ? `ready, with ${counted(running.length, "running task")}`
+        : formatEnum(NodeState, state),
     problems: [...own, ...clusterProblemsOf(rules, id)],
     findings: nodeFindings(snapshot, node, nowMs),
-    isChanging: state !== NodeState.READY,
+    isChanging: state !== NodeState.READY || !running.every(isWanted),
     driftScope: state === NodeState.READY ? { nodeId: id } : undefined,
     historyOf: { nodeId: id },
   };

@@ -11,9 +11,10 @@ import { timestampMs } from "../../api/time.js";
 import { clusterDigest, clusterImagesOfTask } from "../../model/images/cluster-images.js";
 import { storedResults } from "../../model/ingress/check-results.js";
 import { isSameTask } from "../../model/task-meaning.js";
-import { isPaused } from "../../model/updates/last-converged.js";
+import { isPaused, previousVersion } from "../../model/updates/last-converged.js";
 import { hasRunWell } from "../../model/updates/ran-well.js";
 import { hasRecentUpdate } from "../../model/updates/recent-update.js";
+import { rerunsSchemaMigration } from "../../model/updates/rollback-target.js";
 import { createdMs, serviceName } from "../../operations/objects.js";
 import { type ServiceCase, type ServiceProblem, wantedTasksOf } from "../facts.js";
 import type { TaskResult } from "../ingress/check-answers.js";
@@ -75,11 +76,13 @@ export function rollBackForCheck(serviceCase: ServiceCase, { task, result }: Tas
     : undoCommand(serviceCase);
 }
 
-/** @returns undefined when the tasks had no recent update, or the earlier image is lost */
+/** @returns undefined when the tasks had no recent update, the earlier image is lost, or a migration would run again */
 function undoCommand({ snapshot, service, nowMs }: ServiceCase): NextStep | undefined {
   const { previousSpec, spec, updateStatus } = service;
   if (!previousSpec || !updateStatus || updateStatus.state >= UpdateState.ROLLBACK_STARTED) return undefined;
   if (!hasRecentUpdate(service, nowMs)) return undefined;
+  const tasks = snapshot.tasksByService.get(service.id) ?? [];
+  if (rerunsSchemaMigration(previousVersion(service), service, tasks, false)) return undefined;
   const digests = clusterImagesOfTask(previousSpec.task).map(clusterDigest);
   if (snapshot.images?.some(({ digest, isLost }) => isLost && digests.includes(digest))) return undefined;
   // A forced restart has changed nothing that could be undone.

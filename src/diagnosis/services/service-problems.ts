@@ -17,6 +17,7 @@ import { quoteOf, readUpdate } from "../../model/status/update-report.js";
 import { describeUpdate } from "../../model/status/update-wording.js";
 import { isSameTask } from "../../model/task-meaning.js";
 import { hasEnded, isWanted, stateOf } from "../../model/task-states.js";
+import { isUpdating } from "../../model/updates/last-converged.js";
 import { isSurplus } from "../../model/volumes/surplus-replicas.js";
 import { serviceName } from "../../operations/objects.js";
 import { holdOf } from "../../operations/volumes/waiting-task.js";
@@ -93,6 +94,11 @@ export function diagnoseService(serviceCase: ServiceCase, only?: Task): ServiceD
       ...ofSchedule(serviceCase),
     ],
   };
+}
+
+/** Whether a service has all of its tasks, and no update is under way. */
+export function isSettled(serviceCase: ServiceCase): boolean {
+  return !isUpdating(serviceCase.service) && diagnoseService(serviceCase).isComplete;
 }
 
 /** Of a scheduled job's slots only those count that are under way. How its last run has ended is the leader's to say. */

@@ -8,7 +8,7 @@ import {
 import { humanDuration, timestampMs } from "../../api/time.js";
 import { authorText } from "../../model/history/author.js";
 import { stepValues, withoutValues } from "../../model/secrets/hidden-values.js";
-import { blockerAdvice, blockerText, isOver } from "../../model/stacks/deployments.js";
+import { blockerAdvice, blockerText, isFullyUndone, isOver } from "../../model/stacks/deployments.js";
 import { readUpdateFailure } from "../../model/status/update-report.js";
 import { describeUpdateFailure } from "../../model/status/update-wording.js";
 import { counted } from "../../model/text/format.js";
@@ -82,13 +82,11 @@ function accountOf(
   ahead: Deployment | undefined,
 ): DeploymentAccount {
   const deployment = entry.deployment!;
-  const { id, author, time, release, restores, blocker, undoFailure, undoNotes } = deployment;
+  const { id, author, time, release, restores, blocker, undoNotes } = deployment;
   const ofRelease = release ? `the deployment of release ${release}` : unnumbered;
   const what = restores ? `the rollback to release ${restores}` : ofRelease;
   const age = humanDuration(Math.max(1000, nowMs - timestampMs(time)));
-  const state =
-    (deployment.isCancelled && !deployment.failure && CANCELLED_STATES[deployment.state]) ||
-    (undoFailure ? "failed, and could not be rolled back" : (STATES[deployment.state] ?? "has ended"));
+  const state = stateText(deployment);
   const lines = [...(blocker ? blockerAdvice(blocker) : []), ...entry.services.flatMap(waitLines), ...undoNotes];
   const more = lines.length > MAX_DETAILS ? [`and ${counted(lines.length - MAX_DETAILS, "more service")}`] : [];
   const cause = blocker ? ` for ${blockerText(blocker, ahead?.release)}` : "";
@@ -101,6 +99,17 @@ function accountOf(
     title: `${what} (${author ? `by ${authorText(author)}, ` : ""}${age} ago) ${state}${isFutile ? " before it had changed anything" : cause}`,
     details: [...failureLines(snapshot, deployment), ...lines.slice(0, MAX_DETAILS), ...more],
   };
+}
+
+function stateText(deployment: Deployment): string {
+  const { state, isCancelled, isDetached, failure, undoFailure } = deployment;
+  const cancelled = isCancelled && !failure && CANCELLED_STATES[state];
+  if (cancelled) return cancelled;
+  if (undoFailure) return "failed, and could not be rolled back";
+  if (isDetached) return "was started without waiting for its result";
+  if (state === State.ROLLED_BACK && !isFullyUndone(deployment)) return "failed, and was partly rolled back";
+  if (state === State.INTERRUPTED && failure) return "failed, and its rollback was interrupted";
+  return STATES[state] ?? "has ended";
 }
 
 function waitLines({ name, progress, waitsFor }: DeployedService): readonly string[] {

@@ -33,7 +33,7 @@ export function releaseProblems(snapshot: ClusterSnapshot, nowMs: number): reado
     const canGoBack = !!wayBack?.services.length;
     const cause = [
       `its deployment${author ? ` by ${authorText(author)}` : ""} ${ENDS[state] ?? "was started by a tsctl command that has not finished it"}`,
-      `the release was applied to ${nameList(ahead)}, but not to ${nameList(behind)}`,
+      `the release was applied to ${nameList(ahead)}, but was not completed for ${nameList(behind)}`,
       `deploy a version that works${canGoBack ? `, or return to release ${wayBack.release}` : ""}`,
       ...wayBackNotes(stack, wayBack),
     ];

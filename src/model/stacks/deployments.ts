@@ -10,6 +10,9 @@ import {
 import { Release_State as ReleaseState } from "../../api/generated/tswarm/v1/releases.js";
 import { authorText } from "../history/author.js";
 
+/** Ends the note on a migration. Clients tell by these words that the undo was partial. */
+export const MIGRATIONS_STAY = "migrations are not undone";
+
 export function isOver({ state }: Pick<Deployment, "state">): boolean {
   return state >= State.SUCCEEDED;
 }
@@ -58,6 +61,11 @@ export function releaseState(plan: DeploymentPlan, { state, failure, release }: 
   if (!changesServices(plan)) return undefined;
   if (state === State.SUCCEEDED) return ReleaseState.DETACHED;
   return failure ? ReleaseState.FAILED : ReleaseState.INTERRUPTED;
+}
+
+/** Whether the undo has left no service on its new version. */
+export function isFullyUndone({ state, kept, undoNotes }: Deployment): boolean {
+  return state === State.ROLLED_BACK && !kept && !undoNotes.some((note) => note.includes(MIGRATIONS_STAY));
 }
 
 /** Completes "waits for …". @param release of the earlier deployment, where the caller knows it */

@@ -10,7 +10,7 @@ import { shortList } from "../compose/warnings.js";
 import type { PathLine } from "./mount-edits.js";
 import type { FolderPlan, FollowedFiles } from "./plan.js";
 
-const SAVED = "that flag overwrites the other version, after saving it in a folder .tswarm-replaced on the node";
+const SAVED = "with --follow, the version that you overwrite is saved in a folder .tswarm-replaced on the node";
 
 /** What a node has answered about the files of one mounted path. */
 export interface FilesComparison extends CompareFilesResponse {

@@ -24,6 +24,8 @@ import type { WordedProblem } from "../../../src/diagnosis/problem.js";
 import { leaderGaps } from "../../../src/diagnosis/sources/sources.js";
 import { takeSnapshot } from "../../../src/diagnosis/take-snapshot.js";
 import { FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
+import { STACK_LABEL } from "../../../src/model/labels/stack-labels.js";
+import { USER_STOP_LABEL } from "../../../src/model/stacks/user-stop.js";
 import { splitWords } from "../../../src/model/text/split-words.js";
 import { type Connection, RpcError, TimeoutError } from "../../../src/operations/connection.js";
 import { Status } from "../../../src/operations/rpc-status.js";
@@ -167,6 +169,29 @@ test("the last change is on the page after hundreds of crashes", async (t) => {
   );
 });
 
+test("right after a drain, neither the cluster nor the node is said to be at rest", (t) => {
+  const tasks = [task(WEB, { desired: TaskState.SHUTDOWN }), task(WEB, { state: TaskState.PENDING, created: 1 })];
+  const snapshot = snapshotOf({ nodes: [H1], services: [WEB], tasks, pins: NO_PINS });
+  t.regex(clusterPage(snapshot, [], NOW_MS).replaceAll(/\s+/g, " "), /the service web is not ready yet\./);
+  t.true(describe(snapshot, { kind: "node", id: H1.id }, NOW_MS).isChanging);
+});
+
+test("a stopped service of a stack is named, and does not count as ready", (t) => {
+  const labels = { [STACK_LABEL]: "shop", [USER_STOP_LABEL]: "1" };
+  const mode = { $case: "replicated", value: { replicas: 0 } } as const;
+  const stopped = service("shop_db", {}, { spec: { annotations: { name: "shop_db", labels }, mode } });
+  const web = service(
+    "shop_web",
+    {},
+    { spec: { annotations: { name: "shop_web", labels: { [STACK_LABEL]: "shop" } } } },
+  );
+  const snapshot = snapshotOf({ nodes: [H1], services: [stopped, web], tasks: [task(web)], pins: NO_PINS });
+  t.like(describe(snapshot, { kind: "stack", id: "shop" }, NOW_MS), {
+    summary: '1 of 1 service ready, and shop_db stopped by "tsctl stop"',
+    isChanging: false,
+  });
+});
+
 test("a source that is late is missing, and one that an older leader lacks is not", async (t) => {
   const pageWith = async (listTargets: (timeoutMs: number) => Promise<never>) => {
     const call = async ({ path }: { readonly path: string }, _: unknown, timeoutMs: number) =>
@@ -224,7 +249,8 @@ test("what the leader has not told is named, where it may hide a problem", (t) =
   );
   t.deepEqual(gaps(silent, { kind: "node", id: H1.id }), ["ingress"]);
   const schedules = [ScheduleStatus.fromPartial({ serviceId: job.id })];
-  const told = { ...silent, ingress: IngressStatus.create(), backups: BackupOverview.create(), schedules };
+  const tasks = [WEB, db, site].map((one) => task(one));
+  const told = { ...silent, tasks, ingress: IngressStatus.create(), backups: BackupOverview.create(), schedules };
   t.is(clusterPage(snapshotOf(told), [], NOW_MS), "Nothing is wrong with 4 services and 1 node.\n");
   t.regex(
     clusterPage(snapshotOf({ ...told, backups: undefined }), [], NOW_MS),

@@ -62,14 +62,17 @@ test.serial("why tells what a deployment waits for, and how it ended without its
   t.like(await onReturn(), [{ subject: "stack shop", isRefusal: true }]);
   const second = shop.begin(shop.deploy(migrating("3", "3")));
   await second.untilError("waiting for the migration");
-  t.regex(await shop.why(), /waits for the migration of shop_migrate .* "tsctl service rm shop_migrate"/);
+  t.regex(
+    await shop.why(),
+    /waits for release 2 to finish the migration of shop_migrate .* "tsctl service rm shop_migrate"/,
+  );
   second.signal("SIGINT");
   await second.outcome;
   await shop.settle("migrate:slow", TaskState.COMPLETE);
   await shop.cluster.until("it is undone", () => shop.states().includes("ROLLED_BACK"));
   t.regex(
     await shop.why(),
-    /release 2 \(.*\) failed, and was rolled back .*shop_web.* migration of shop_migrate has run/,
+    /release 2 \(.*\) failed, and was partly rolled back .*shop_web.* migration of shop_migrate has run/,
   );
   t.deepEqual([await shop.halves(), await onReturn()], [[], []]);
 });
@@ -86,7 +89,7 @@ for (const [title, repair] of [
     await shop.run("service scale -d shop_api=2");
     t.regex(
       await shop.why(""),
-      /stack shop: it has only a part of release 2 .* shop_db, but not to shop_api.* tsctl stack rollback shop/,
+      /stack shop: it has only a part of release 2 .* shop_db, but was not completed for shop_api.* tsctl stack rollback shop/,
     );
     await shop.run(typeof repair === "string" ? repair : shop.deploy(repair));
     t.deepEqual(await shop.halves(), []);
@@ -143,6 +146,21 @@ test.serial("the advice for a bad version takes back its release, and names the 
   t.regex(problems[0]!.cause, /the program or its settings.*a migration of shop_db has run since release 1/);
   await run("stack rollback shop --yes --verify 0s");
   t.deepEqual(images(), ["api:1", "db:1"]);
+});
+
+test.serial("why advises no rollback that would run an earlier migration again", async (t) => {
+  const shop = await start(t, migrating("1", "1"));
+  await shop.run(shop.deploy(migrating("bad", "2"), "--rollback-on-failure"), 1);
+  const page = await shop.why();
+  t.regex(page, /Error in service shop_migrate/);
+  t.notRegex(page, /tsctl service rollback/);
+});
+
+test.serial("a deployment that has not waited is not said to have succeeded", async (t) => {
+  const shop = await start(t, { web: app("web:1") });
+  t.regex(await shop.why(), /release 1 \([^)]*\) succeeded/);
+  await shop.run(shop.deploy({ web: app("web:slow") }, "--detach"));
+  t.regex(await shop.why(), /release 2 \([^)]*\) was started without waiting for its result/);
 });
 
 for (const name of ["web", "added"]) {

@@ -3,12 +3,13 @@ import { type Deployment, Deployment_State as State } from "../../../api/generat
 import type { ListReleasesResponse } from "../../../api/generated/tswarm/v1/releases.js";
 import { FORBIDDEN } from "../../../model/ingress/check-results.js";
 import { routeLabel } from "../../../model/ingress/http-routes.js";
+import { isFullyUndone } from "../../../model/stacks/deployments.js";
 import { hasConverged, lastWorking } from "../../../model/stacks/releases.js";
 import { NO_CONNECTIONS, readUpdateFailure } from "../../../model/status/update-report.js";
 import { withArticle } from "../../../model/status/update-wording.js";
 import { clausesOf, type Hint, hintOf, isAdvice } from "../../../model/text/message-parts.js";
 import { COMPLETED_TASK } from "../../../model/updates/awaited-checks.js";
-import { MIGRATIONS_STAY, servicesText } from "../../../rollout/undo-notes.js";
+import { servicesText } from "../../../rollout/undo-notes.js";
 import { DetailedError } from "../../failure.js";
 import { failureSentence, logLines, shownFailure } from "../../service/progress/failure-text.js";
 import { causeClausesOf, type FailureCause } from "./cause.js";
@@ -87,10 +88,6 @@ function headline(deployment: Deployment): string {
   return `${what} failed${undoFailure ? ", and was not rolled back" : ""}`;
 }
 
-function isFullyUndone({ state, kept, undoNotes }: Deployment): boolean {
-  return state === State.ROLLED_BACK && !kept && !undoNotes.some((note) => note.includes(MIGRATIONS_STAY));
-}
-
 function hasUndoFailedMidway({ undoFailure, undoChanges }: Deployment): boolean {
   return Boolean(undoFailure) && undoChanges.length > 0;
 }
@@ -160,7 +157,7 @@ function stateLines(failed: FailedDeployment): readonly string[] {
     ];
   }
   return stateList([
-    ...serviceStates(deployment, started),
+    ...serviceStates(deployment, started, alteredServices(failed)),
     ...stopped.map((service) => ({ service, predicate: STOPPED })),
     ...removed.map((service) => ({ service, predicate: REMOVED })),
   ]);

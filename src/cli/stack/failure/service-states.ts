@@ -29,8 +29,15 @@ export function changedServices({ changes }: Deployment): readonly string[] {
   return changes.filter(({ kind, action }) => kind === "service" && action !== "removed").map(({ name }) => name);
 }
 
-/** Returns the state of each service: first the one that has failed, then those that the deployment has changed. */
-export function serviceStates(deployment: Deployment, entries: readonly Entry[]): readonly ServiceState[] {
+/**
+ * Returns the state of each service: first the one that has failed, then those that the deployment has changed.
+ * @param altered the services that still store the settings of the failed deployment
+ */
+export function serviceStates(
+  deployment: Deployment,
+  entries: readonly Entry[],
+  altered: readonly string[],
+): readonly ServiceState[] {
   const changed = changedServices(deployment);
   const rank = ({ service }: Entry): number =>
     service === deployment.failure?.service ? 0 : changed.includes(service) ? 1 : 2;
@@ -39,7 +46,9 @@ export function serviceStates(deployment: Deployment, entries: readonly Entry[])
     .toSorted((one, other) => rank(one) - rank(other))
     .map((entry) => ({
       service: entry.service,
-      predicate: entry.isDown ? DOWN : describe(deployment, entry, changed.includes(entry.service)),
+      predicate: entry.isDown
+        ? DOWN
+        : describe(deployment, entry, changed.includes(entry.service), altered.includes(entry.service)),
     }));
 }
 
@@ -82,7 +91,12 @@ function running(participle: string, numbers: readonly number[]): Predicate {
   return [`was ${participle}, and runs ${mixText(numbers)}`, `were ${participle}, and run ${mixText(numbers)}`];
 }
 
-function afterRelease(deployment: Deployment, { service, numbers }: Entry, isChanged: boolean): Predicate {
+function afterRelease(
+  deployment: Deployment,
+  { service, numbers }: Entry,
+  isChanged: boolean,
+  isAltered: boolean,
+): Predicate {
   const { release, state, failure, undoChanges } = deployment;
   const hasFailed = service === failure?.service;
   const hasNew = release > 0 && numbers.includes(release);
@@ -99,6 +113,10 @@ function afterRelease(deployment: Deployment, { service, numbers }: Entry, isCha
     undoChanges.some(({ kind, name }) => kind === "service" && name === service) ||
     (hasFailed && readUpdateFailure(failure).kind === "rolled-back");
   if (isUndone) return running("rolled back", numbers);
+  if (isAltered) {
+    const tasks = `running tasks are still those of ${mixText(numbers)}`;
+    return [`has the new settings, but its ${tasks}`, `have the new settings, but their ${tasks}`];
+  }
   return [`runs ${mixText(numbers)}`, `run ${mixText(numbers)}`];
 }
 

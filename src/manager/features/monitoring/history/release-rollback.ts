@@ -88,6 +88,11 @@ export function restorableRelease(read: StoreReader, stack: string, number: numb
   const release = releases.find((one) => one.number === wanted);
   if (!release) {
     if (servicesOf(read, stack).length === 0) throw notFound(`no such stack: ${stack}`);
+    if (!wanted && releases.length === 0) {
+      throw notFound(
+        `the stack ${stack} has no earlier release, because tsctl has not deployed it; to roll back one of its services, run "tsctl service rollback SERVICE"`,
+      );
+    }
     const what = wanted
       ? `release ${wanted}`
       : `earlier release${releases.some(({ doubt }) => doubt) ? " that is known to have run successfully" : ""}`;

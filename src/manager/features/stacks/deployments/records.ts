@@ -86,7 +86,9 @@ export function saveDeployment(tx: Transaction, deployment: Deployment, plan: De
   const isRepaired =
     deployment.state === State.ROLLED_BACK && !deployment.kept?.names.includes(deployment.failure?.service ?? "");
   if (plan.isDefaultUndo && isRepaired) markUndone(tx, stack, number);
-  DEPLOYMENTS.put(tx, isOver(deployment) ? { ...deployment, blocker: undefined, endTime: tx.now } : deployment);
+  const isDetached = (deployment.state === State.SUCCEEDED && plan.detach) || undefined;
+  const ended = { ...deployment, blocker: undefined, endTime: tx.now, isDetached };
+  DEPLOYMENTS.put(tx, isOver(deployment) ? ended : deployment);
 }
 
 /** Returns the ids of the records that nothing needs any more. @param isBeingStored tells whether a plan is being stored */
