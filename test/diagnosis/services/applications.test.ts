@@ -94,6 +94,16 @@ function crashing(
   return { services: [web, db, cache], tasks: [...restarting(web, EXIT).map(change), ...ofDb(db), task(cache)] };
 }
 
+/** A service that is not restarted, whose new version has failed. @param end how the earlier version's task has ended */
+function failedOnce(end: State): ClusterObjects {
+  const once = { restart: { condition: Restart.NONE } };
+  const earlier = service("web", { ...once, ...container({ image: "web:0" }) });
+  const present = updated(service("web", once, { specVersion: { index: 2 } }), UpdateState.PAUSED);
+  const web = { ...present, previousSpec: earlier.spec, previousSpecVersion: earlier.specVersion };
+  const failed = task(web, { state: State.FAILED, err: EXIT, message: "not restarted: its restart condition is none" });
+  return { services: [web], tasks: [task(earlier, { state: end, created: 900 }), failed] };
+}
+
 function unplaced(state: UpdateState): ClusterObjects {
   const web = updated(service("web", { placement: { constraints: ["node.labels.disk==ssd"] } }), state);
   return { services: [web], tasks: [task(web, { state: State.PENDING, err: NO_NODE })] };
@@ -177,6 +187,11 @@ const CASES: Readonly<Record<string, readonly [ClusterObjects, RegExp]>> = {
   ],
 
   "a version has never been well": [crashing(DB_URL, same), /start \| tsctl service rollback web$/],
+  "a server that is not restarted has failed": [failedOnce(State.SHUTDOWN), /\| tsctl service rollback web$/],
+  "a rollback would run an earlier migration again": [
+    failedOnce(State.COMPLETE),
+    /\| tsctl service logs --tail 50 web$/,
+  ],
   "a version has been well": [
     crashing(DB_URL, ranWell),
     /; it connects to db, so the fault may be there \| tsctl service logs --tail 50 web$/,

@@ -148,14 +148,6 @@ test.serial("the advice for a bad version takes back its release, and names the 
   t.deepEqual(images(), ["api:1", "db:1"]);
 });
 
-test.serial("why advises no rollback that would run an earlier migration again", async (t) => {
-  const shop = await start(t, migrating("1", "1"));
-  await shop.run(shop.deploy(migrating("bad", "2"), "--rollback-on-failure"), 1);
-  const page = await shop.why();
-  t.regex(page, /Error in service shop_migrate/);
-  t.notRegex(page, /tsctl service rollback/);
-});
-
 test.serial("a deployment that has not waited is not said to have succeeded", async (t) => {
   const shop = await start(t, { web: app("web:1") });
   t.regex(await shop.why(), /release 1 \([^)]*\) succeeded/);
