@@ -28,7 +28,6 @@ export function heldRemovalText({ name, stack }: HeldService): string {
 export function holdText({ name, stack, isOfProject }: HeldService, outcome: string): string {
   const release = `to end the hold with the recovered settings, run "${tsctl("recovery release", stack || name)}"`;
   const deploy =
-    stack &&
-    `you can also end the hold by deploying your current files with "tsctl ${isOfProject ? "up" : "stack deploy"}"; `;
+    stack && `the hold ends when you deploy your current files with "tsctl ${isOfProject ? "up" : "stack deploy"}"; `;
   return `${outcome}, because service ${name} has been on hold since the cluster was recovered; the recovered settings may be out of date, so tswarm leaves the running tasks of the service alone until you end the hold; ${deploy}${release}; to see the details, run "tsctl why"`;
 }

@@ -58,11 +58,10 @@ function checkNotWider(before: Service, present: Service, spec?: ServiceSpec): v
   const { kept, lost, obstacle } = safeRollback(present.spec, before.spec!).notes;
   const named = [kept, lost].filter(Boolean).join(", ");
   const detail = obstacle?.kind === "would-open" ? ` (for ${obstacle.text})` : named && ` (${named})`;
-  const [outcome, place] = spec
-    ? ["updated", "your Compose files"]
-    : ["stopped or removed", `any service that replaces ${serviceName(present)} in your Compose files`];
+  const name = serviceName(present);
+  const [outcome, place] = spec ? ["updated", name] : ["stopped or removed", `the service that replaces ${name}`];
   throw new ClientError(
-    `service ${serviceName(present)} was not ${outcome}, because someone gave it a new access restriction${detail} after this deployment was planned; ${spec ? "the deployment would have dropped that restriction" : `if this deployment replaces ${serviceName(present)} by another service, that service would not have the restriction`}; add the restriction to ${place}, and deploy again`,
+    `service ${name} was not ${outcome}, because that would have dropped an access restriction${detail}; someone added the restriction after this deployment was planned; add the restriction to ${place} in your Compose files, and deploy again`,
   );
 }
 

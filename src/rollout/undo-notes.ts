@@ -5,9 +5,6 @@ import { isArchiveSecret } from "../model/stacks/project-files.js";
 import { readWorkload } from "../model/workload.js";
 import { routeSecrets } from "./plan/payload-versions.js";
 
-const PUTS_BACK = "puts back the earlier";
-const WHY_IT_MATTERS = "if you were replacing a leaked password or key, the leaked one is now in use again";
-
 /** Completes "the rollback …", with names but no value. It is empty if no secret and no variable goes back. */
 export function returningValues(present: ServiceSpec, earlier: ServiceSpec): readonly string[] {
   const [now, then] = [present, earlier].map(({ task }) => readWorkload(task).settings);
@@ -21,20 +18,17 @@ export function returningValues(present: ServiceSpec, earlier: ServiceSpec): rea
   const earlierOnes = new Set([...variables].filter((one) => !added.has(one)));
   const values = earlierOnes.size > 1 ? "values" : "value";
   return [
-    ...listed("secret", new Set(secrets)).map((text) => `${PUTS_BACK} ${text}`),
-    ...listed("environment variable", earlierOnes).map((text) => `${PUTS_BACK} ${values} of the ${text}`),
+    ...listed("secret", new Set(secrets)).map((text) => `also restores the earlier ${text}`),
+    ...listed("environment variable", earlierOnes).map((text) => `also restores the earlier ${values} of the ${text}`),
     ...listed("environment variable", added).map((text) => `removes the newly added ${text}`),
   ];
 }
 
 /** Says each result of {@link returningValues} once, for all services that it applies to. */
 export function valueNotes(values: readonly { readonly name: string; readonly text: string }[]): readonly string[] {
-  const groups = [...Map.groupBy(values, ({ text }) => text)];
-  const lastReturning = groups.findLastIndex(([text]) => text.startsWith(PUTS_BACK));
-  return groups.map(([text, alike], index) => {
-    const note = `in ${servicesText(alike.map(({ name }) => name))}, the rollback ${text}`;
-    return index === lastReturning ? `${note}; ${WHY_IT_MATTERS}` : note;
-  });
+  return [...Map.groupBy(values, ({ text }) => text)].map(
+    ([text, alike]) => `in ${servicesText(alike.map(({ name }) => name))}, the rollback ${text}`,
+  );
 }
 
 export function servicesText(names: readonly string[]): string {

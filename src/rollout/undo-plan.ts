@@ -170,7 +170,7 @@ function keptServices(
     if (guards.includes(name))
       return {
         names: [name],
-        reason: `a rollback would remove the new service ${name}; the requests for its URLs would then go to another service, which does not have the access rules of ${name}`,
+        reason: `some URLs would lose their protection; service ${name} is new, and restricts access to URLs that another service also serves; a rollback would remove ${name}, and its access rules with it`,
       };
     const isMigrating = sparedBy(failed)(view.services.get(id)?.tasks ?? []);
     return isMigrating ? { names: [name], reason: `the new service ${name} ${MAY_BE_MIGRATING}` } : [];

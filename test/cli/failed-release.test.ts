@@ -41,18 +41,19 @@ const CASES: Readonly<Record<string, Case>> = {
     lines: [
       LIST,
       "- shop_web was partly updated, and runs a mix of releases 1 and 2.",
-      "- shop_cache, shop_db were not changed, and run release 1.",
+      "- shop_cache, shop_db were not changed by this command, and run release 1.",
     ],
   },
   "a service whose new tasks keep failing is not said to run the earlier release as before": {
     deployment: { release: 2, changes: [change("updated", "shop_db"), change("updated", "shop_web")] },
     running: { shop_db: [2], shop_web: [1] },
     withNewSettings: ["shop_db", "shop_web"],
-    lines: [
-      LIST,
-      "- shop_web has the new settings, but its running tasks are still those of release 1.",
-      "- shop_db runs the new release 2.",
-    ],
+    lines: [LIST, "- shop_web was given new settings, but still runs release 1.", "- shop_db runs the new release 2."],
+  },
+  "a release that was rolled back is not said to run": {
+    deployment: { release: 3, state: State.ROLLED_BACK, changes: [change("updated", "shop_web")] },
+    running: { shop_web: [3] },
+    lines: ["All services run the same versions as before release 3."],
   },
   "a single service needs no list": {
     deployment: { release: 2, changes: [change("updated", "shop_web")] },
@@ -65,15 +66,14 @@ const CASES: Readonly<Record<string, Case>> = {
     withNewSettings: ["shop_web"],
     lines: [
       "The running tasks are still those of release 1.",
-      "However, the deployment has already changed the settings of service shop_web.",
-      "Until you roll back or deploy again, a task that restarts may get the new settings.",
+      "However, the service shop_web is already set to the new version, so its next task would start with that version.",
     ],
     advisesRollback: true,
   },
   "a service that has rolled back by itself is not said to store the failed release": {
     deployment: { release: 2, changes: [change("updated", "shop_web")] },
     running: { shop_db: [1], shop_web: [1] },
-    lines: ["All services run release 1."],
+    lines: ["The update of service shop_web has been rolled back.", "All services run release 1."],
     advisesRollback: false,
   },
   "a service that the deployment has removed explains the advice to roll back to the running release": {
@@ -81,7 +81,7 @@ const CASES: Readonly<Record<string, Case>> = {
     running: { shop_db: [1] },
     lines: [
       "All services run release 1.",
-      "Release 1 also had the service shop_web, which a rollback would create again.",
+      "However, the service shop_web of release 1 was removed, and a rollback would create it again.",
     ],
     advisesRollback: true,
   },
@@ -91,10 +91,9 @@ const CASES: Readonly<Record<string, Case>> = {
     withNewSettings: ["shop_db"],
     stopped: ["shop_db"],
     lines: [
-      'The service shop_db is down (no running task), as it was before this deployment, because of "tsctl stop".',
+      'The service shop_db is stopped (no running task), as "tsctl stop" had left it before this deployment.',
       "The running tasks are still those of release 1.",
-      "However, the deployment has also changed the settings of service shop_db.",
-      "Until you roll back or deploy again, a task that restarts may get the new settings.",
+      "However, the service shop_db is already set to the new version, so its next task would start with that version.",
     ],
     advisesRollback: true,
   },
@@ -103,7 +102,7 @@ const CASES: Readonly<Record<string, Case>> = {
     running: { shop_db: [1], shop_web: [1] },
     stopped: ["shop_db"],
     lines: [
-      'The service shop_db is down (no running task), as it was before this deployment, because of "tsctl stop".',
+      'The service shop_db is stopped (no running task), as "tsctl stop" had left it before this deployment.',
       "All other services run release 1.",
     ],
   },
@@ -112,8 +111,8 @@ const CASES: Readonly<Record<string, Case>> = {
     running: { shop_db: [3], shop_web: [2] },
     lines: [
       LIST,
-      "- shop_web runs release 2.",
-      "- shop_db was not changed, and runs release 3.",
+      "- shop_web was rolled back, and runs release 2.",
+      "- shop_db was not changed by this command, and runs release 3.",
       "The earlier releases 2 and 3 did not succeed either.",
     ],
   },

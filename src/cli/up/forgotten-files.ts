@@ -121,5 +121,6 @@ function effectLines(effects: readonly FileEffect[]): readonly string[] {
 
 function effectText({ service, kind, fields }: FileEffect): string {
   if (kind === "changed") return `These settings of service ${service} would change: ${shortList(fields)}.`;
-  return `Service ${service} would ${kind === "added" ? "be deployed" : "not run"}.`;
+  if (kind === "added") return `Service ${service} would be deployed, although the earlier files left it out.`;
+  return `Service ${service} would not run, although the earlier files included it.`;
 }

@@ -194,8 +194,10 @@ export function stuckCause(serviceCase: ServiceCase, task: Task): Cause {
   if (error.text) return { ...startCause(serviceCase, task, error), output: error.output };
   const node = snapshot.nodes.get(task.nodeId);
   const state = formatEnum(TaskState, stateOf(task));
-  // The message of an assigned task is the scheduler's routine text, which explains nothing.
-  const said = stateOf(task) === TaskState.ASSIGNED ? "" : readable(snapshot, task.status?.message ?? "");
+  // The message of a new or an assigned task is a routine text, which explains nothing.
+  const said = [TaskState.NEW, TaskState.ASSIGNED].includes(stateOf(task))
+    ? ""
+    : readable(snapshot, task.status?.message ?? "");
   const where = node ? ` on ${hostOf(snapshot, node.id)}` : "";
   return {
     text: `${shownTaskName(snapshot, task)} stays in the state "${state}"${where}${said && said !== state ? `: ${said}` : ""}`,

@@ -65,7 +65,8 @@ export function deploymentAccounts(
     .slice(Math.max(0, last))
     .map((entry, at, shown) => {
       const ahead = shown.slice(0, at).findLast(({ deployment }) => !isOver(deployment!) && deployment!.release > 0);
-      return accountOf(snapshot, entry, nowMs, at === 0 ? "the deployment" : "a newer deployment", ahead?.deployment);
+      const unnumbered = at === 0 ? "the" : at === shown.length - 1 ? "the newest" : "another";
+      return accountOf(snapshot, entry, nowMs, `${unnumbered} deployment`, ahead?.deployment);
     })
     .reverse();
 }

@@ -106,7 +106,7 @@ function conflictText(followed: FollowedFiles, paths: readonly string[]): string
   const copy = `tsctl cp ${quote(`${use.service.name}:${posix.join(use.mount.target, paths[0]!)}`)} ${first}`;
   const keep = isDeployed
     ? `to keep the service's version, run "${copy}"`
-    : `to keep the service's version, first undo your edit, so that "tsctl up" can start the service; then fetch the file with "${copy}"`;
+    : `the service does not run with this file now, so the file cannot be copied from it yet; to keep the service's version, undo your edit, run "tsctl up", and then run "${copy}"`;
   const [was, repeat] = names.length > 1 ? ["were", "; do one of these for each file"] : ["was", ""];
   return `${shortList(names)} ${was} changed both in your project folder and inside service ${use.service.name}; ${keep}; to use your version instead, add --follow ${first}; ${SAVED}${repeat}`;
 }

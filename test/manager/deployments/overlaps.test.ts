@@ -158,8 +158,11 @@ for (const waits of ["to update its service", "to remove its service", "for its 
     await settle("migrate:slow", TaskState.COMPLETE);
     const { status, stderr } = await client.outcome;
     t.is(status, 1);
-    t.regex(stderr, /service shop_web was not .*gave it a new access restriction .*after this deployment was planned/s);
-    t.regex(stderr, /gave it a new access restriction \(label tswarm\.http\.basic-auth\)/);
+    t.regex(
+      stderr,
+      /service shop_web was not .*would have dropped an access restriction .*after this deployment was planned/s,
+    );
+    t.regex(stderr, /would have dropped an access restriction \(label tswarm\.http\.basic-auth\)/);
     t.regex((await run("service inspect shop_web")).stdout, /secret:users/);
   });
 }

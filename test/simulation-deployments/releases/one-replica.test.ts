@@ -131,5 +131,5 @@ scenario("an undo that stops a service again says that it has no task", async (t
   shop.build("v2", crashing(0));
   const { status, output } = await shop.up(ONE_REPLICA);
   t.is(status, 1);
-  t.regex(output, /web is down \(no running task\)/);
+  t.regex(output, /web is stopped \(no running task\)/);
 });

@@ -68,7 +68,7 @@ scenario("a stopped service that has the image of a failed release is named with
   t.notRegex((await inProject("start")).output, /warning/);
   await inProject("stop");
   t.like(await shop.up(fileOf("v2"), "--images-only"), { status: 1, runs: { web: "v1" } });
-  t.regex(await why(), /only a part of release 2 .* applied to shop_worker, but not to shop_web/);
+  t.regex(await why(), /only a part of release 2 .* applied to shop_worker, but was not completed for shop_web/);
   t.like(await shop.up(fileOf("v3"), "web"), { status: 1, runs: { web: "v1" } });
   t.notRegex(await why(), /part of release 3/);
   const started = await inProject("start");

@@ -77,7 +77,8 @@ export function causeClausesOf({ failure, task, place }: FailureCause, isUndone 
   }
   const clauses = clausesOf(shownStartFailure(shownFailure(failure.message)))
     .filter((one) => !(isUndone && one.startsWith(SLOW_ROLLBACK)))
-    .map(errorText);
+    .map(errorText)
+    .map((one) => one.replace(/^((?:service|network|secret|config) \S+): /, "the change of $1 failed: "));
   return !task || task.reason === "" || failure.message.includes(task.name)
     ? clauses
     : [...clauses, failedTaskText(shown)];

@@ -63,7 +63,9 @@ export function failureError(failed: FailedDeployment): DetailedError {
     ...factsOf(ofUndo),
     ...keptLines(failed),
     ...(wayBack(failed) && obstacle?.text === COMPLETED_TASK
-      ? [`You can still roll back by hand, because "tsctl stack rollback" does not run ${cause.failure.service} again.`]
+      ? [
+          `You can still roll back the other services with "tsctl stack rollback", which skips ${cause.failure.service}.`,
+        ]
       : []),
     ...(release === 1 && !isUndone && obstacle?.kind !== "no-previous"
       ? ["There is no earlier release to return to."]
@@ -153,7 +155,7 @@ function stateLines(failed: FailedDeployment): readonly string[] {
     const which = changedServices(deployment).some(isGone) ? "remaining " : stopped.length > 0 ? "other " : "";
     return [
       ...(stopped.length > 0 ? [sentenceAbout(stopped, STOPPED)] : []),
-      ...earlierReleaseLines(failed, `All ${which}services`, releasesText([number])),
+      ...earlierReleaseLines(failed, `All ${which}services`, number),
     ];
   }
   return stateList([
@@ -164,23 +166,38 @@ function stateLines(failed: FailedDeployment): readonly string[] {
 }
 
 /** Words the case that all tasks are those of one earlier release. */
-function earlierReleaseLines(failed: FailedDeployment, all: string, version: string): readonly string[] {
+function earlierReleaseLines(failed: FailedDeployment, all: string, number: number): readonly string[] {
+  const { release } = failed.deployment;
+  // A release also records the services as other clients have made them, and an undo returns to those.
+  if (number > 0 && number === release) return [`${all} run the same versions as before release ${release}.`];
+  const version = releasesText([number]);
   const back = wayBack(failed);
-  if (!back?.isRunning) return [`${all} run ${version}.`];
+  if (!back?.isRunning) return [...ownRollbackLines(failed), `${all} run ${version}.`];
   // The advice to roll back to the running release would seem pointless without an explanation.
   const altered = alteredServices(failed);
   const missing = missingServices(failed, back.release);
-  const also = altered.includes(failed.deployment.failure!.service) ? "already" : "also";
+  const [is, its] = altered.length > 1 ? ["are", "their"] : ["is", "its"];
   const ofSettings = [
     `The running tasks are still those of ${version}.`,
-    `However, the deployment has ${also} changed the settings of ${servicesText(altered)}.`,
-    "Until you roll back or deploy again, a task that restarts may get the new settings.",
+    `However, the ${servicesText(altered)} ${is} already set to the new version, so ${its} next task would start with that version.`,
   ];
-  const ofMissing = `Release ${back.release} also had the ${servicesText(missing)}, which a rollback would create again.`;
+  const ofMissing = `However, the ${servicesText(missing)} of release ${back.release} ${missing.length > 1 ? "were" : "was"} removed, and a rollback would create ${missing.length > 1 ? "them" : "it"} again.`;
   return [
     ...(altered.length > 0 ? ofSettings : [`${all} run ${version}.`]),
     ...(missing.length > 0 ? [ofMissing] : []),
   ];
+}
+
+/** Says why a service runs its earlier version, if neither the headline nor the cause tells of a rollback. */
+function ownRollbackLines(failed: FailedDeployment): readonly string[] {
+  const { state, failure } = failed.deployment;
+  const { service } = failure!;
+  const isTold = state === State.ROLLED_BACK || readUpdateFailure(failure!).kind === "rolled-back";
+  const isBack =
+    changedServices(failed.deployment).includes(service) &&
+    !alteredServices(failed).includes(service) &&
+    failed.releases?.running?.entries.some((one) => one.service === service);
+  return isBack && !isTold ? [`The update of service ${service} has been rolled back.`] : [];
 }
 
 /** Returns the services that still store the settings of the failed deployment. */

@@ -13,11 +13,14 @@ export interface ServiceState {
   readonly predicate: Predicate;
 }
 
+/** Another client may have changed it. */
+const NOT_CHANGED = "not changed by this command";
+
 const DOWN: Predicate = ["is down (no running task)", "are down (no running task)"];
-const UNCHANGED: Predicate = ["was not changed", "were not changed"];
+const UNCHANGED: Predicate = [`was ${NOT_CHANGED}`, `were ${NOT_CHANGED}`];
 export const STOPPED: Predicate = [
-  'is down (no running task), as it was before this deployment, because of "tsctl stop"',
-  'are down (no running task), as they were before this deployment, because of "tsctl stop"',
+  'is stopped (no running task), as "tsctl stop" had left it before this deployment',
+  'are stopped (no running task), as "tsctl stop" had left them before this deployment',
 ];
 export const REMOVED: Predicate = [
   "was new, and the rollback has removed it",
@@ -107,17 +110,17 @@ function afterRelease(
     const version = isChanged ? `the new release ${release}` : `the same version as before release ${release}`;
     return [`runs ${version}`, `run ${version}`];
   }
-  if (!isChanged) return running("not changed", numbers);
+  if (!isChanged) return running(NOT_CHANGED, numbers);
   if (hasNew) return running(state === State.ROLLED_BACK ? "partly rolled back" : "partly updated", numbers);
   const isUndone =
     undoChanges.some(({ kind, name }) => kind === "service" && name === service) ||
     (hasFailed && readUpdateFailure(failure).kind === "rolled-back");
-  if (isUndone) return running("rolled back", numbers);
-  if (isAltered) {
-    const tasks = `running tasks are still those of ${mixText(numbers)}`;
-    return [`has the new settings, but its ${tasks}`, `have the new settings, but their ${tasks}`];
-  }
-  return [`runs ${mixText(numbers)}`, `run ${mixText(numbers)}`];
+  // A service that no longer has the new settings has rolled back by itself.
+  if (isUndone || !isAltered) return running("rolled back", numbers);
+  return [
+    `was given new settings, but still runs ${mixText(numbers)}`,
+    `were given new settings, but still run ${mixText(numbers)}`,
+  ];
 }
 
 /** The number under which a rollback by hand is recorded would only confuse, so it is shown as the restored one. */

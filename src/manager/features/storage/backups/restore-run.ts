@@ -212,7 +212,8 @@ export class RestoreRun {
     const { id, volume, nodeName, snapshot } = restore;
     await store.update((tx) => writeRestore(tx, restore, change, { random, nowMs: store.clock.now() }, nodeFailure));
     const now = store.view((read) => RESTORES.get(read, id));
-    if (now?.phase === Phase.SWITCHED) log(`volume ${volume} was restored on node ${nodeName} from ${snapshot?.id}`);
+    if (now?.phase === Phase.SWITCHED)
+      log(`the volume ${volume} was restored on node ${nodeName} from backup ${snapshot?.id}`);
     if (now?.phase === Phase.FAILED)
       log(`the restore of volume ${volume} has failed: ${withoutLoadOutput(now.error)}`, "warning");
     return 0;

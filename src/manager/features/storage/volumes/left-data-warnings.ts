@@ -77,7 +77,7 @@ function droppedWarning(
   }
   const nodeIds = volumeBinding(use, stored?.spec) === "free" ? [] : nodesWithFiles(name, survey, read);
   if (nodeIds.length === 0) return undefined;
-  return `this change unmounts volume ${name}; its data stays on ${nodesText(nodeIds, read)}`;
+  return `this change unmounts ${directoryOf(name) ?? `volume ${name}`}; its data stays on ${nodesText(nodeIds, read)}`;
 }
 
 /** Warns when replicas have had a copy on each node, and some of those nodes lose their tasks. */

@@ -177,7 +177,9 @@ function dataWarning(volume: TriedVolume, service: Service, read: StoreReader): 
   const silent = [...survey.silent].filter((id) => !isDockerNode(read.get("node", id)?.description));
   if (before?.nodeId || before?.serviceIds.includes(service.id) || silent.length === 0) return undefined;
   const nodes = silent.slice(0, MAX_NODES).map((id) => nodeNameOf(read, id));
-  return `node ${nodes.join(", ")} did not report whether it has volume ${name}, so ${start}; if the volume has data on that node, the data stays there unused; to switch to that data when the node responds again, see "tsctl volume pin --help"`;
+  const [noun, have, where] =
+    nodes.length > 1 ? ["nodes", "they have", "one of them"] : ["node", "it has", "that node"];
+  return `${noun} ${nodes.join(", ")} did not report whether ${have} volume ${name}, so ${start}; if the volume has data on ${where}, the data stays there unused; to switch to that data when the node responds again, see "tsctl volume pin --help"`;
 }
 
 /** Lists why tasks would wait, once those that the service has now have made room. */
