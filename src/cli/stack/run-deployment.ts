@@ -189,7 +189,7 @@ async function failureOf(
   stopped: string,
 ): Promise<CommandError> {
   const { stack, state, failure } = deployment;
-  const [releases, services = [], tasks] = await Promise.all([
+  const [releases, services, tasks] = await Promise.all([
     unlessFailed(connection.call(ReleasesService.list, { stack, includesRunning: true })),
     unlessFailed(listServices(connection, { labels: { [STACK_LABEL]: stack } })),
     cause.task && unlessFailed(listTasks(connection, { idPrefixes: [cause.task.id] })),
@@ -207,11 +207,12 @@ async function failureOf(
   return failureError({
     deployment,
     cause,
-    releases,
+    // Without the services, one that still has the new settings would be said to have rolled back.
+    releases: services && releases,
     hasTask: Boolean(tasks?.length),
     expectsUndo: plan.rollsBack,
-    withNewSettings: services.filter(hasNewSettings).map(serviceName),
-    stopped: services.filter(({ spec }) => isStoppedByUser(spec)).map(serviceName),
+    withNewSettings: services?.filter(hasNewSettings).map(serviceName) ?? [],
+    stopped: services?.filter(({ spec }) => isStoppedByUser(spec)).map(serviceName) ?? [],
     notes,
   });
 }
