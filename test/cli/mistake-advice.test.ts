@@ -1,6 +1,6 @@
 /** Tests the advice that tsctl adds to an unknown name, a port or an object in use, and a value without its flag. */
 import test from "ava";
-import { type NamedKind, withMistakeAdvice } from "../../src/cli/mistake-advice.js";
+import { type NamedKind, withMistakeAdvice, withPlainWords } from "../../src/cli/mistake-advice.js";
 import { oneLine } from "../../src/model/text/message-parts.js";
 import { tsctl } from "./run.js";
 
@@ -78,3 +78,11 @@ for (const [line, advice] of Object.entries(FORMS)) {
     t.true(oneLine(stderr).endsWith(`; ${advice}\n`), stderr);
   });
 }
+
+test("a privilege that no node allows is not called a missing plugin", (t) => {
+  const reason = "no node allows privileged containers";
+  t.is(
+    withPlainWords(`service y failed to start: no suitable node (missing plugin on 3 nodes): ${reason}: start tswarmd`),
+    `service y failed to start, because ${reason}; start tswarmd`,
+  );
+});

@@ -155,6 +155,24 @@ test.serial("a deployment that has not waited is not said to have succeeded", as
   t.regex(await shop.why(), /release 2 \([^)]*\) was started without waiting for its result/);
 });
 
+test.serial("after Ctrl-C in an undo, the command and why both say that the rollback was interrupted", async (t) => {
+  const shop = await start(t, { web: app("web:1") });
+  shop.fates.set("web:1", TaskState.STARTING);
+  const client = shop.begin(shop.deploy({ web: app("web:bad") }, "--rollback-on-failure"));
+  await shop.untilState("ROLLING_BACK");
+  await client.untilError("rolling back the stack");
+  client.signal("SIGINT");
+  t.regex((await client.outcome).stderr, /The automatic rollback was interrupted\./);
+  t.regex(await shop.why(), /release 2 \([^)]*\) failed, and its rollback was interrupted/);
+});
+
+test.serial("a stack that another client has deployed is rolled back service by service", async (t) => {
+  const { run } = await startShop(t);
+  await run("service create -d --no-resolve-image -l com.docker.stack.namespace=shop --name shop_web --image web:1");
+  const { stderr } = await run("stack rollback --yes shop", 1);
+  t.regex(stderr, /has no earlier release, because tsctl has not deployed it.*tsctl service rollback SERVICE/s);
+});
+
 for (const name of ["web", "added"]) {
   test.serial(`why warns after a deployment has timed out, until shop_${name} has started`, async (t) => {
     const shop = await start(t, { web: app("web:1") });
