@@ -4,7 +4,11 @@ import { join } from "node:path";
 import test from "ava";
 import type { ContainerSpec, ServiceSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { UsageError } from "../../src/cli/failure.js";
-import { refuseImageAsArgument, refuseImageAsProgram, withImageAdvice } from "../../src/cli/service/misplaced-image.js";
+import {
+  refuseImageAsArgument,
+  refuseImageAsProgram,
+  withCommandAdvice,
+} from "../../src/cli/service/misplaced-image.js";
 import { CONTAINERS_ONLY } from "../../src/cli/service/refused-flags.js";
 import { draftService } from "../../src/cli/service/spec/create.js";
 import { mountText } from "../../src/cli/service/spec/mounts.js";
@@ -281,12 +285,25 @@ test("a process is refused what only containers have, each with its reason", (t)
 test("the failure of a program that may have been meant as an image names --image", (t) => {
   const isAdvised = (line: string, count: number, flags: Flags = {}): boolean => {
     const typed = `service create --name web ${line}`.split(" ");
-    const error = withImageAdvice(new ClientError("it failed"), { typed, args: typed.slice(-count), flags }, "web");
-    return /^it failed; .*"tsctl service rm web".* --image busybox$/.test((error as Error).message);
+    const error = withCommandAdvice(new ClientError("it failed"), { typed, args: typed.slice(-count), flags }, "web");
+    return /^it failed; .*"tsctl service rm web".* --image busybox\b/.test((error as Error).message);
   };
   t.true(isAdvised("busybox sleep 5 --replicas 2", 5));
   t.false(isAdvised("-- busybox sleep 5", 3));
   t.false(isAdvised("--image alpine busybox sleep 5", 3, { image: "alpine" }));
+});
+
+test("the failure of a command that has swallowed a flag names that flag", (t) => {
+  const advice = (...words: string[]): string => {
+    const [typed, args] = [
+      ["service", "create", "--image", "busybox:1", ...words],
+      words.filter((one) => one !== "--"),
+    ];
+    return (withCommandAdvice(new ClientError("failed"), { typed, args, flags: { image: "busybox:1" } }, "y") as Error)
+      .message;
+  };
+  t.regex(advice("sleep", "5", "--replicas=2"), /^failed; the flag --replicas was passed to sleep, /);
+  t.is(advice("--", "sleep", "--help"), "failed");
 });
 
 test("a misplaced image is rejected with the corrected command line", (t) => {

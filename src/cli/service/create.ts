@@ -6,7 +6,7 @@ import type { Action } from "../invocation.js";
 import { printChanged } from "../render/list.js";
 import { findForDraft } from "./find-references.js";
 import { resolveFor, warnOfImages } from "./image-warnings.js";
-import { refuseImageAsProgram, withImageAdvice } from "./misplaced-image.js";
+import { refuseImageAsProgram, withCommandAdvice } from "./misplaced-image.js";
 import { warnOfPorts } from "./port-warnings.js";
 import { addWaitFlags, readWaitFlags, waitForService } from "./progress/wait.js";
 import { addCreateFlags, completeDraft, draftService } from "./spec/create.js";
@@ -32,7 +32,7 @@ export const createService: Action = async (invocation) => {
   const awaited = { id: service.id, name, needsAllReplicas: true };
   if (waiting.detach) return undefined;
   return waitForService(invocation, connection, awaited, waiting).catch((error: unknown) => {
-    throw withImageAdvice(error, invocation, name);
+    throw withCommandAdvice(error, invocation, name);
   });
 };
 

@@ -22,19 +22,26 @@ export function refuseImageAsProgram({ args, flags, typed }: Pick<Invocation, "a
 }
 
 /**
- * Explains the failure of `service create --name web nginx`. An image without a tag cannot be told from a program, so
- * it has run as one.
+ * Explains the failure of a service whose command was typed without "--". An image without a tag cannot be told from a
+ * program, and a flag after the command cannot be told from an argument.
  */
-export function withImageAdvice(
+export function withCommandAdvice(
   error: unknown,
   { args, flags, typed }: Pick<Invocation, "args" | "flags" | "typed">,
   service: string,
 ): unknown {
+  if (!(error instanceof ClientError) || typed.at(-args.length - 1) === "--") return error;
   const [first = ""] = args;
-  const isExplicit = flags.image !== undefined || flags.runtime !== undefined || typed.at(-args.length - 1) === "--";
-  if (!(error instanceof ClientError) || isExplicit || !parseImage(first) || error.message.includes("--image"))
-    return error;
-  error.message += `; without --image, tsctl has run ${first} as a program on the host, with the words after it as its arguments; if ${first} is an image, remove the service with "tsctl service rm ${service}", and create it again with --image ${first}`;
+  const flag = args.find((word) => /^--\w/.test(word));
+  if (
+    flags.image === undefined &&
+    flags.runtime === undefined &&
+    parseImage(first) &&
+    !error.message.includes("--image")
+  )
+    error.message += `; without --image, tsctl has run ${first} as a program on the host; if ${first} is an image, remove the service with "tsctl service rm ${service}", and create it again with --image ${first}`;
+  if (flag)
+    error.message += `; the flag ${flag.split("=", 1)[0]} was passed to ${first}, because it comes after that word; put tsctl's own flags before the command`;
   return error;
 }
 
