@@ -12,6 +12,8 @@ interface Case {
   readonly deployment: Parameters<typeof Deployment.fromPartial>[0];
   /** The releases that each service runs. Of the stack's releases, only the first has succeeded. */
   readonly running: Readonly<Record<string, readonly number[]>>;
+  /** The services without a running task. */
+  readonly down?: readonly string[];
   readonly withNewSettings?: readonly string[];
   readonly stopped?: readonly string[];
   readonly lines: readonly string[];
@@ -54,6 +56,25 @@ const CASES: Readonly<Record<string, Case>> = {
     deployment: { release: 3, state: State.ROLLED_BACK, changes: [change("updated", "shop_web")] },
     running: { shop_web: [3] },
     lines: ["All services run the same versions as before release 3."],
+  },
+  "a service that is starting again after its own rollback needs no other": {
+    deployment: { release: 2, changes: [change("updated", "shop_web")] },
+    running: { shop_web: [1] },
+    down: ["shop_web"],
+    lines: ["The service shop_web was rolled back, and is not up again (no running task)."],
+    advisesRollback: false,
+  },
+  "an interrupted undo says which services go on rolling back": {
+    deployment: {
+      release: 2,
+      state: State.INTERRUPTED,
+      changes: [change("updated", "shop_db"), change("updated", "shop_web")],
+      undoChanges: [change("updated", "shop_web")],
+    },
+    running: { shop_db: [2], shop_web: [2] },
+    withNewSettings: ["shop_db"],
+    lines: [LIST, "- shop_web is being rolled back, and still runs release 2.", "- shop_db runs the new release 2."],
+    advisesRollback: true,
   },
   "a single service needs no list": {
     deployment: { release: 2, changes: [change("updated", "shop_web")] },
@@ -160,14 +181,20 @@ const CASES: Readonly<Record<string, Case>> = {
 };
 
 for (const [title, one] of Object.entries(CASES)) {
-  const { deployment, running, withNewSettings = [], stopped = [], lines, advisesRollback } = one;
+  const { deployment, running, down = [], withNewSettings = [], stopped = [], lines, advisesRollback } = one;
   test(title, (t) => {
     const { details, hints } = failureError({
       deployment: Deployment.fromPartial({ stack: "shop", state: State.FAILED, failure: FAILURE, ...deployment }),
       cause: { failure: FAILURE, place: "", log: [] },
       releases: ListReleasesResponse.fromPartial({
         releases: [{ number: 1, state: ReleaseState.DEPLOYED, services: [{ name: "shop_web" }] }],
-        running: { entries: Object.entries(running).map(([service, numbers]) => ({ service, numbers: [...numbers] })) },
+        running: {
+          entries: Object.entries(running).map(([service, numbers]) => ({
+            service,
+            numbers: [...numbers],
+            isDown: down.includes(service),
+          })),
+        },
       }),
       hasTask: false,
       expectsUndo: false,

@@ -27,6 +27,8 @@ import { span } from "./span.js";
 
 /** The page of a healthy object shows only this many events. */
 const HEALTHY_EVENTS = 3;
+/** A waiting task becomes a problem only after some seconds, so the page cannot say that nothing is wrong. */
+const CHANGING = "A change is under way, and its outcome is not known yet";
 const NO_LOGS: ProblemLogs = { logs: undefined };
 const PREPOSITIONS: Partial<Record<Subject["kind"], string>> = { node: "on", service: "in", stack: "in" };
 
@@ -49,7 +51,7 @@ export function explanationPage(explanation: Explanation, nowMs: number): string
   const closing = isAlone ? "Next step:" : `Next step for the ${first.severity} "${first.summary}"${whereOf(first)}:`;
   const hasFailed = subject.kind === "stack" && findings.some(({ isWrong }) => isWrong);
   const known = calmText(unanswered, hasFailed ? "Nothing else" : "Nothing");
-  const calm = { ok: ` ${known}.`, changing: ` ${known}; a change is under way.`, warning: "", error: "" }[verdict];
+  const calm = { ok: ` ${known}.`, changing: ` ${CHANGING}.`, warning: "", error: "" }[verdict];
   return page([
     wrapped(`${capital(nounOf(subject))} ${subject.name}: ${summary}.${calm}`),
     ...problems.map((problem) => problemLines(problem, problem === logged ? explanation : NO_LOGS, nowMs, title)),

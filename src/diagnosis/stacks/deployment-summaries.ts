@@ -8,7 +8,7 @@ import {
 import { humanDuration, timestampMs } from "../../api/time.js";
 import { authorText } from "../../model/history/author.js";
 import { stepValues, withoutValues } from "../../model/secrets/hidden-values.js";
-import { blockerAdvice, blockerText, isFullyUndone, isOver } from "../../model/stacks/deployments.js";
+import { blockerAdvice, blockerText, isOver, undoOutcome } from "../../model/stacks/deployments.js";
 import { readUpdateFailure } from "../../model/status/update-report.js";
 import { describeUpdateFailure } from "../../model/status/update-wording.js";
 import { counted } from "../../model/text/format.js";
@@ -27,7 +27,6 @@ const STATES: Partial<Record<State, string>> = {
   [State.ROLLING_BACK]: "has failed, and is being rolled back",
   [State.SUCCEEDED]: "succeeded",
   [State.FAILED]: "failed",
-  [State.ROLLED_BACK]: "failed, and was rolled back",
   [State.INTERRUPTED]: "was interrupted",
   [State.SUPERSEDED]: "was superseded",
   [State.OUTDATED]: "was not applied, because the stack was changed after the deployment had been planned",
@@ -108,7 +107,7 @@ function stateText(deployment: Deployment): string {
   if (cancelled) return cancelled;
   if (undoFailure) return "failed, and could not be rolled back";
   if (isDetached) return "was started without waiting for its result";
-  if (state === State.ROLLED_BACK && !isFullyUndone(deployment)) return "failed, and was partly rolled back";
+  if (state === State.ROLLED_BACK) return `failed, and ${undoOutcome(deployment)}`;
   if (state === State.INTERRUPTED && failure) return "failed, and its rollback was interrupted";
   return STATES[state] ?? "has ended";
 }

@@ -68,6 +68,15 @@ export function isFullyUndone({ state, kept, undoNotes }: Deployment): boolean {
   return state === State.ROLLED_BACK && !kept && !undoNotes.some((note) => note.includes(MIGRATIONS_STAY));
 }
 
+/** Completes "failed, and …" for a deployment whose undo has ended. That may have had to keep every changed service. */
+export function undoOutcome(deployment: Deployment): string {
+  if (isFullyUndone(deployment)) return "was rolled back";
+  const { changes, kept, undoNotes } = deployment;
+  const changed = new Set(changes.filter(({ kind }) => kind === "service").map(({ name }) => name));
+  const left = (kept?.names.length ?? 0) + undoNotes.filter((note) => note.includes(MIGRATIONS_STAY)).length;
+  return left < changed.size ? "was partly rolled back" : "was not rolled back";
+}
+
 /** Completes "waits for …". @param release of the earlier deployment, where the caller knows it */
 export function blockerText({ kind, service, author }: DeploymentBlocker, release = 0): string {
   const what = kind === Kind.MIGRATION ? "migration" : "handover";

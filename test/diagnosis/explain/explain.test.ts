@@ -176,6 +176,21 @@ test("right after a drain, neither the cluster nor the node is said to be at res
   t.true(describe(snapshot, { kind: "node", id: H1.id }, NOW_MS).isChanging);
 });
 
+test("the page of a service that is changing does not say that nothing is wrong", (t) => {
+  const tasks = [task(WEB, { state: TaskState.PENDING, created: 1 })];
+  const { subject, summary } = describe(
+    snapshotOf({ nodes: [H1], services: [WEB], tasks }),
+    { kind: "service", id: WEB.id },
+    NOW_MS,
+  );
+  const empty = { problems: [], findings: [], history: [], logs: undefined, unanswered: [], command: "" };
+  const page = explanationPage({ ...empty, subject, summary, verdict: "changing" }, NOW_MS);
+  t.is(
+    page.replaceAll(/\s+/g, " ").trim(),
+    "Service web: 0 of 1 replicas run. A change is under way, and its outcome is not known yet.",
+  );
+});
+
 test("a stopped service of a stack is named, and does not count as ready", (t) => {
   const labels = { [STACK_LABEL]: "shop", [USER_STOP_LABEL]: "1" };
   const mode = { $case: "replicated", value: { replicas: 0 } } as const;

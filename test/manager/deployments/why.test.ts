@@ -155,6 +155,13 @@ test.serial("a deployment that has not waited is not said to have succeeded", as
   t.regex(await shop.why(), /release 2 \([^)]*\) was started without waiting for its result/);
 });
 
+test.serial("an undo that has had to keep the only changed service is not called a rollback", async (t) => {
+  const shop = await start(t, migrating("1", "1"));
+  const { stderr } = await shop.run(shop.deploy(migrating("bad", "2"), "--rollback-on-failure"), 1);
+  t.regex(stderr, /^tsctl: release 2 of shop failed, and was not rolled back$/m);
+  t.regex(await shop.why(), /its last deployment failed, and was not rolled back/);
+});
+
 test.serial("after Ctrl-C in an undo, the command and why both say that the rollback was interrupted", async (t) => {
   const shop = await start(t, { web: app("web:1") });
   shop.fates.set("web:1", TaskState.STARTING);
@@ -199,7 +206,7 @@ for (const name of ["web", "added"]) {
     await shop.cluster.pass(1000);
     shop.fates.clear();
     await shop.run(`service scale -d shop_${name}=2`);
-    t.regex(await page(), /its last deployment failed\. Nothing else is known to be wrong/);
+    t.regex(await page(), /its last deployment failed\. A change is under way/);
   });
 }
 

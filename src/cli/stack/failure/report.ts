@@ -3,7 +3,7 @@ import { type Deployment, Deployment_State as State } from "../../../api/generat
 import type { ListReleasesResponse } from "../../../api/generated/tswarm/v1/releases.js";
 import { FORBIDDEN } from "../../../model/ingress/check-results.js";
 import { routeLabel } from "../../../model/ingress/http-routes.js";
-import { isFullyUndone } from "../../../model/stacks/deployments.js";
+import { isFullyUndone, undoOutcome } from "../../../model/stacks/deployments.js";
 import { hasConverged, lastWorking } from "../../../model/stacks/releases.js";
 import { NO_CONNECTIONS, readUpdateFailure } from "../../../model/status/update-report.js";
 import { withArticle } from "../../../model/status/update-wording.js";
@@ -84,8 +84,7 @@ function headline(deployment: Deployment): string {
     : release
       ? `release ${release} of ${stack}`
       : `the deployment of ${stack}`;
-  if (state === State.ROLLED_BACK)
-    return `${what} failed, and was ${isFullyUndone(deployment) ? "" : "partly "}rolled back`;
+  if (state === State.ROLLED_BACK) return `${what} failed, and ${undoOutcome(deployment)}`;
   if (hasUndoFailedMidway(deployment)) return `${what} failed, and the automatic rollback failed too`;
   return `${what} failed${undoFailure ? ", and was not rolled back" : ""}`;
 }
@@ -255,10 +254,7 @@ function wayBack(failed: FailedDeployment): { release: number; isRunning: boolea
   // Tasks can all be at the earlier release while their services store the settings of the failed one.
   const started = releases?.running?.entries.filter(({ service }) => !stopped.includes(service));
   const isRunning = started?.every(({ numbers }) => numbers.length === 1 && numbers[0] === release) === true;
-  const isAlreadyBack =
-    !started?.some(({ isDown }) => isDown) &&
-    alteredServices(failed).length === 0 &&
-    missingServices(failed, release).length === 0;
+  const isAlreadyBack = alteredServices(failed).length === 0 && missingServices(failed, release).length === 0;
   return isRunning && (isAlreadyBack || hasUndoFailedMidway(deployment)) ? undefined : { release, isRunning };
 }
 

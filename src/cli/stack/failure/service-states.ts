@@ -17,6 +17,10 @@ export interface ServiceState {
 const NOT_CHANGED = "not changed by this command";
 
 const DOWN: Predicate = ["is down (no running task)", "are down (no running task)"];
+const RETURNING: Predicate = [
+  "was rolled back, and is not up again (no running task)",
+  "were rolled back, and are not up again (no running task)",
+];
 const UNCHANGED: Predicate = [`was ${NOT_CHANGED}`, `were ${NOT_CHANGED}`];
 export const STOPPED: Predicate = [
   'is stopped (no running task), as "tsctl stop" had left it before this deployment',
@@ -45,12 +49,14 @@ export function serviceStates(
   const rank = ({ service }: Entry): number =>
     service === deployment.failure?.service ? 0 : changed.includes(service) ? 1 : 2;
   const describe = deployment.restores ? afterManualRollback : afterRelease;
+  const whileDown = ({ service }: Entry): Predicate =>
+    !deployment.restores && wasUpdated(deployment, service) && !altered.includes(service) ? RETURNING : DOWN;
   return entries
     .toSorted((one, other) => rank(one) - rank(other))
     .map((entry) => ({
       service: entry.service,
       predicate: entry.isDown
-        ? DOWN
+        ? whileDown(entry)
         : describe(deployment, entry, changed.includes(entry.service), altered.includes(entry.service)),
     }));
 }
@@ -82,6 +88,10 @@ export function releasesText(numbers: readonly number[]): string {
   return [...ofReleases, ...ofOthers].join(" and ");
 }
 
+function wasUpdated({ changes }: Deployment, service: string): boolean {
+  return changes.some(({ kind, name, action }) => kind === "service" && name === service && action === "updated");
+}
+
 function namesOf(states: readonly ServiceState[]): readonly string[] {
   return states.map(({ service }) => service);
 }
@@ -103,6 +113,12 @@ function afterRelease(
   const { release, state, failure, undoChanges } = deployment;
   const hasFailed = service === failure?.service;
   const hasNew = release > 0 && numbers.includes(release);
+  const isWrittenBack = undoChanges.some(({ kind, name }) => kind === "service" && name === service);
+  if (hasNew && isWrittenBack && state === State.INTERRUPTED)
+    return [
+      `is being rolled back, and still runs ${mixText(numbers)}`,
+      `are being rolled back, and still run ${mixText(numbers)}`,
+    ];
   if (hasNew && numbers.length === 1) {
     // A job that has failed, or a server that nobody can reach, does not count as down.
     if (hasFailed) return [`is left at the failed release ${release}`, `are left at the failed release ${release}`];
@@ -112,9 +128,7 @@ function afterRelease(
   }
   if (!isChanged) return running(NOT_CHANGED, numbers);
   if (hasNew) return running(state === State.ROLLED_BACK ? "partly rolled back" : "partly updated", numbers);
-  const isUndone =
-    undoChanges.some(({ kind, name }) => kind === "service" && name === service) ||
-    (hasFailed && readUpdateFailure(failure).kind === "rolled-back");
+  const isUndone = isWrittenBack || (hasFailed && readUpdateFailure(failure).kind === "rolled-back");
   // A service that no longer has the new settings has rolled back by itself.
   if (isUndone || !isAltered) return running("rolled back", numbers);
   return [
