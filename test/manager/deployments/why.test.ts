@@ -159,7 +159,12 @@ test.serial("an undo that has had to keep the only changed service is not called
   const shop = await start(t, migrating("1", "1"));
   const { stderr } = await shop.run(shop.deploy(migrating("bad", "2"), "--rollback-on-failure"), 1);
   t.regex(stderr, /^tsctl: release 2 of shop failed, and was not rolled back$/m);
-  t.regex(await shop.why(), /its last deployment failed, and was not rolled back/);
+  const { summary } = describe(
+    await takeSnapshot(shop.connection, MINUTE_MS),
+    { kind: "stack", id: "shop" },
+    shop.now(),
+  );
+  t.regex(summary, /its last deployment failed, and was not rolled back/);
 });
 
 test.serial("after Ctrl-C in an undo, the command and why both say that the rollback was interrupted", async (t) => {
