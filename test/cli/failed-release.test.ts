@@ -61,7 +61,7 @@ const CASES: Readonly<Record<string, Case>> = {
     deployment: { release: 2, changes: [change("updated", "shop_web")] },
     running: { shop_web: [1] },
     down: ["shop_web"],
-    lines: ["The service shop_web was rolled back, and is not up again (no running task)."],
+    lines: ["The service shop_web is back on its earlier settings, but is down (no running task)."],
     advisesRollback: false,
   },
   "an interrupted undo says which services go on rolling back": {
@@ -94,7 +94,7 @@ const CASES: Readonly<Record<string, Case>> = {
   "a service that has rolled back by itself is not said to store the failed release": {
     deployment: { release: 2, changes: [change("updated", "shop_web")] },
     running: { shop_db: [1], shop_web: [1] },
-    lines: ["The update of service shop_web has been rolled back.", "All services run release 1."],
+    lines: ["The service shop_web is back on its earlier settings.", "All services run release 1."],
     advisesRollback: false,
   },
   "a service that the deployment has removed explains the advice to roll back to the running release": {
@@ -132,7 +132,7 @@ const CASES: Readonly<Record<string, Case>> = {
     running: { shop_db: [3], shop_web: [2] },
     lines: [
       LIST,
-      "- shop_web was rolled back, and runs release 2.",
+      "- shop_web is back on its earlier settings, and runs release 2.",
       "- shop_db was not changed by this command, and runs release 3.",
       "The earlier releases 2 and 3 did not succeed either.",
     ],

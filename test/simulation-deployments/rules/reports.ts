@@ -13,7 +13,7 @@ interface Claim {
 const WRITE = /^service \S+ (created|updated)/m;
 const NO_RELEASE = /version that belongs to no release/;
 const RELEASE_LINE =
-  /^ +(?:All (?:remaining |other )?services|The running tasks|(?:The services?|-) ([\w-]+(?:, [\w-]+)*)) (?:(?:was|were|is|are) [a-z ]+, (?:and|but)(?: still)? )?(?:runs?|are still those of|is left at the failed|(?:is|are) (?:down|not up again)) (.*\brelease.*|\(no running task\))\.$/;
+  /^ +(?:All (?:remaining |other )?services|The running tasks|(?:The services?|-) ([\w-]+(?:, [\w-]+)*)) (?:(?:was|were|is|are) [a-z ]+, (?:and|but)(?: still)? )?(?:runs?|are still those of|is left at the failed|(?:is|are) down) (.*\brelease.*|\(no running task\))\.$/;
 
 export const reportRule: RuleMaker = (journal, broken) => {
   const { inspector, running } = journal;

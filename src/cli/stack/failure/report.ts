@@ -196,7 +196,7 @@ function ownRollbackLines(failed: FailedDeployment): readonly string[] {
     changedServices(failed.deployment).includes(service) &&
     !alteredServices(failed).includes(service) &&
     failed.releases?.running?.entries.some((one) => one.service === service);
-  return isBack && !isTold ? [`The update of service ${service} has been rolled back.`] : [];
+  return isBack && !isTold ? [`The service ${service} is back on its earlier settings.`] : [];
 }
 
 /** Returns the services that still store the settings of the failed deployment. */

@@ -18,8 +18,8 @@ const NOT_CHANGED = "not changed by this command";
 
 const DOWN: Predicate = ["is down (no running task)", "are down (no running task)"];
 const RETURNING: Predicate = [
-  "was rolled back, and is not up again (no running task)",
-  "were rolled back, and are not up again (no running task)",
+  "is back on its earlier settings, but is down (no running task)",
+  "are back on their earlier settings, but are down (no running task)",
 ];
 const UNCHANGED: Predicate = [`was ${NOT_CHANGED}`, `were ${NOT_CHANGED}`];
 export const STOPPED: Predicate = [
@@ -129,8 +129,13 @@ function afterRelease(
   if (!isChanged) return running(NOT_CHANGED, numbers);
   if (hasNew) return running(state === State.ROLLED_BACK ? "partly rolled back" : "partly updated", numbers);
   const isUndone = isWrittenBack || (hasFailed && readUpdateFailure(failure).kind === "rolled-back");
-  // A service that no longer has the new settings has rolled back by itself.
-  if (isUndone || !isAltered) return running("rolled back", numbers);
+  if (isUndone) return running("rolled back", numbers);
+  // The service has begun a rollback by itself, which may not have finished.
+  if (!isAltered)
+    return [
+      `is back on its earlier settings, and runs ${mixText(numbers)}`,
+      `are back on their earlier settings, and run ${mixText(numbers)}`,
+    ];
   return [
     `was given new settings, but still runs ${mixText(numbers)}`,
     `were given new settings, but still run ${mixText(numbers)}`,
