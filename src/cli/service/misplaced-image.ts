@@ -41,7 +41,7 @@ export function withCommandAdvice(
   )
     error.message += `; without --image, tsctl has run ${first} as a program on the host; if ${first} is an image, remove the service with "tsctl service rm ${service}", and create it again with --image ${first}`;
   if (flag)
-    error.message += `; the flag ${flag.split("=", 1)[0]} was passed to ${first}, because it comes after that word; put tsctl's own flags before the command`;
+    error.message += `; the flag ${flag.split("=", 1)[0]} was passed to ${first}, because it comes after that word; if the flag was meant for tsctl, put it before ${first}`;
   return error;
 }
 
