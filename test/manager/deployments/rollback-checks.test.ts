@@ -4,7 +4,7 @@ import test, { type ExecutionContext } from "ava";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { oneLine } from "../../../src/model/text/message-parts.js";
 import { serveVolumes } from "../../cli/serve-volumes.js";
-import { app, startShop } from "./shop.js";
+import { AFTER_MIGRATION, app, startShop } from "./shop.js";
 
 const VOLUMES = { volumes: { data: {}, other: {} } };
 const ROLLBACK = "stack rollback --yes --verify 0s shop";
@@ -95,4 +95,13 @@ test("an undo that has paused is a failure, and nothing says that it was rolled 
   t.regex(why, /failed, and could not be rolled back/);
   const others = await Promise.all(["stack history shop", "events --until 0s"].map((line) => run(line)));
   t.notRegex([stderr, why, ...others.map(({ stdout }) => stdout)].join(), /was rolled back|shop_web rolled back/);
+});
+
+test("the rollback of a service warns if it runs an earlier migration again", async (t) => {
+  const { run, deploy } = await startShop(t);
+  for (const tag of ["1", "2"])
+    await run(deploy({ migrate: app(`migrate:${tag}`), web: app(`web:${tag}`, AFTER_MIGRATION) }));
+  const rollBack = async (name: string) => (await run(`service rollback --detach ${name}`)).stderr;
+  t.regex(await rollBack("shop_migrate"), /warning: the earlier version of service shop_migrate .* runs it again/);
+  t.notRegex(await rollBack("shop_web"), /runs it again/);
 });
