@@ -1,8 +1,10 @@
 /** Makes nodes with the addresses that agents report, and with the label of a public one. */
+
 import { Node } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import * as names from "../../src/model/labels/node-labels.js";
 import { PUBLIC_ADDRESS_LABEL } from "../../src/model/network/visitor-address.js";
+import { AGENT_LABELS } from "../agent-labels.js";
 
 export interface NodeAddresses {
   /** That of eth1, which the node advertises. */
@@ -21,7 +23,7 @@ export interface NodeAddresses {
 export function addressedNode(hostname: string, addresses: NodeAddresses = {}): Node {
   const { own = "10.88.0.11", links, nat, seen = own, manager, label } = addresses;
   const labels = {
-    [names.FEATURES_LABEL]: names.FEATURES.join(),
+    ...AGENT_LABELS,
     [names.TUNNEL_ADDRESS_LABEL]: nat ?? own,
     [names.ADDRESSES_LABEL]: [links ?? [], `eth1=${own}`, "lo=127.0.0.1"].flat().join(),
     ...(nat && { [names.BOUND_ADDRESS_LABEL]: own }),

@@ -1,4 +1,5 @@
 /** A fake host. Its tasks follow the real agent's state machine, and behave as their versions say. */
+
 import { nextAction } from "../../src/agent/worker/task-step.js";
 import type { Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeDescription, TaskState, TaskStatus } from "../../src/api/generated/docker/swarmkit/v1/types.js";
@@ -15,6 +16,7 @@ import { plainStep, writeReport } from "../../src/model/status/task-report.js";
 import { containerOf } from "../../src/model/workload.js";
 import { notFound } from "../../src/rpc/status-error.js";
 import type { StoreReader } from "../../src/store/tables.js";
+import { AGENT_LABELS } from "../agent-labels.js";
 import type { SeededRandom } from "../simulation/random.js";
 import { variableOf } from "./application.js";
 import type { Programs } from "./programs.js";
@@ -93,7 +95,7 @@ export class Host {
 
   async connect(link: LeaderLink): Promise<void> {
     const labels = {
-      [Labels.FEATURES_LABEL]: Labels.FEATURES.join(),
+      ...AGENT_LABELS,
       [Labels.LOAD_BALANCER_LABEL]: "ipvs",
       [Labels.ENGINE_LABEL]: "docker 28.5.2",
       [Labels.ENCRYPTION_LABEL]: "ipsec,wireguard",

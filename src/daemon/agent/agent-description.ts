@@ -23,6 +23,7 @@ import {
   FEATURES,
   FEATURES_LABEL,
   IPV6_LABEL,
+  LEVEL_LABEL,
   LISTENERS_LABEL,
   LOAD_BALANCER_LABEL,
   LOAD_BALANCER_PROBLEM_LABEL,
@@ -35,6 +36,7 @@ import {
 import { ipv4PathMtu } from "../../model/network/network-mtu.js";
 import { formatRoutes } from "../../model/network/subnet-clash.js";
 import type { FaultyDisk } from "../../model/nodes/disk-faults.js";
+import { OWN_LEVEL } from "../../model/nodes/levels.js";
 import { formatAddresses } from "../../model/ports/publish-nodes.js";
 import { NO_HOST_ACCESS } from "../../model/privileges/host-access.js";
 import type { TemplateNode } from "../../model/template/task-template.js";
@@ -79,6 +81,7 @@ export function describeAgent(agent: AgentFacts): NodeDescription {
       ...(loadBalancerProblem === undefined ? {} : { [LOAD_BALANCER_PROBLEM_LABEL]: loadBalancerProblem }),
       [PACKET_FILTER_LABEL]: facts.packetFilter,
       [VERSION_LABEL]: BUILD_VERSION,
+      [LEVEL_LABEL]: String(OWN_LEVEL),
       [FEATURES_LABEL]: FEATURES.filter((name) => name !== "allow-lists" || facts.packetFilter === "nftables").join(),
       [IPV6_LABEL]: ipv6Support(facts),
       [ENCRYPTION_LABEL]: facts.encryption.join() || "none",

@@ -54,6 +54,9 @@ export const ADDRESSES_LABEL = "tswarm.addresses";
 /** The build of the node's agent, where the engine's version has only the release. Agents before 0.3.0 do not report it. */
 export const VERSION_LABEL = "tswarm.version";
 
+/** The highest level of a cluster that the node's tswarm supports; see src/model/nodes/levels.ts. */
+export const LEVEL_LABEL = "tswarm.level";
+
 /** What the node's tswarm can do that earlier releases ignore, separated by commas; see {@link Feature}. */
 export const FEATURES_LABEL = "tswarm.features";
 export const FEATURES = [
@@ -142,6 +145,16 @@ export function lacksFeature(description: NodeDescription | undefined, feature: 
 /** Whether the node's agent is tswarm's. */
 export function isTswarmAgent(description: NodeDescription | undefined): boolean {
   return description?.engine?.labels[LOAD_BALANCER_LABEL] !== undefined;
+}
+
+/** Whether the node enforces allow lists, which takes tswarm's agent and nf_tables. */
+export function enforcesAllowLists(description: NodeDescription | undefined): boolean {
+  return description?.engine?.labels[PACKET_FILTER_LABEL] === "nftables";
+}
+
+/** Whether the node is known not to enforce allow lists. One that has not said what it runs is not. */
+export function ignoresAllowLists(description: NodeDescription | undefined): boolean {
+  return (isTswarmAgent(description) || isDockerNode(description)) && !enforcesAllowLists(description);
 }
 
 /** Whether the node's agent is dockerd, which always reports its version. A node that has never registered is neither this nor tswarm's. */

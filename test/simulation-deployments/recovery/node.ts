@@ -1,4 +1,5 @@
 /** A host with the agent's real worker, rows and volumes. Only its containers are simulated. It outlives managers. */
+
 import { join } from "node:path";
 import { type CallHandler, unaryHandler } from "../../../src/agent/calls/call-handler.js";
 import { RelayDirectory } from "../../../src/agent/link/relay-directory.js";
@@ -33,6 +34,7 @@ import * as Labels from "../../../src/model/labels/node-labels.js";
 import { volumeUses } from "../../../src/model/volumes/volume-use.js";
 import { containerOf } from "../../../src/model/workload.js";
 import { unimplemented } from "../../../src/rpc/status-error.js";
+import { AGENT_LABELS } from "../../agent-labels.js";
 import type { SeededRandom } from "../../simulation/random.js";
 import { variableOf } from "../application.js";
 import { TaskChecks } from "../task-checks.js";
@@ -72,7 +74,7 @@ const DESCRIPTION = {
   platform: { architecture: "x86_64", os: "linux" },
   engine: {
     labels: {
-      [Labels.FEATURES_LABEL]: Labels.FEATURES.join(),
+      ...AGENT_LABELS,
       [Labels.LOAD_BALANCER_LABEL]: "ipvs",
       [Labels.ENGINE_LABEL]: "docker 28.5.2",
       [Labels.ENCRYPTION_LABEL]: "ipsec,wireguard",
