@@ -144,11 +144,6 @@ const LAYERS: readonly Layer[] = [
     ],
     reason: "the daemon connects all other parts, and needs no client",
   },
-  {
-    folder: "src/compat",
-    imports: [...KERNEL, ...OPERATIONS, ...STATE, ...CLIENTS, "src/agent", "src/manager", "src/cli"],
-    reason: "the adapters serve programs written against a release, so no layer lists them",
-  },
 ];
 
 const files = projectFiles().filter((path) => /\.tsx?$/.test(path));
@@ -208,7 +203,7 @@ const PACKAGES: readonly PackageRule[] = [
   },
   {
     name: "commander",
-    allowed: ["src/cli/", "src/compat/", "src/daemon/", "src/host/wrapping-command.ts", "scripts/manual/", "test/cli/"],
+    allowed: ["src/cli/", "src/daemon/", "src/host/wrapping-command.ts", "scripts/manual/", "test/cli/"],
     reason: "only programs with a command line parse options",
   },
   {
@@ -274,9 +269,7 @@ test("Raft's core is pure: it uses no clock, disk or network, so that simulation
 test("only the code that assembles the agent knows the Docker runtime: all other code uses the contract", (t) => {
   const runtime = "src/agent/runtime/docker/";
   const wrong = files
-    .filter(
-      (path) => layerOf(path) && ![runtime, "src/daemon/agent/", "src/compat/"].some((one) => path.startsWith(one)),
-    )
+    .filter((path) => layerOf(path) && ![runtime, "src/daemon/agent/"].some((one) => path.startsWith(one)))
     .filter((path) => importsOf(path).some(({ target }) => target.startsWith(runtime)));
   t.deepEqual(wrong, []);
 });

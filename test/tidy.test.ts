@@ -3,7 +3,6 @@ import { execFileSync } from "node:child_process";
 import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
-import { readMovedExports } from "../scripts/compat/moved-exports.js";
 import { BUNDLES } from "../src/host/installation.js";
 import { importsOf, PROJECT, sourceText } from "./sources.js";
 
@@ -41,10 +40,6 @@ test("no dead files: every module is imported or started", (t) => {
   const imported = new Set(
     code.filter((path) => /\.tsx?$/.test(path)).flatMap((path) => importsOf(path).map((one) => one.target)),
   );
-  // Adapters are imported by the aliases that the build writes.
-  for (const target of Object.values(readMovedExports(PROJECT)).flatMap((moves) => Object.values(moves))) {
-    if (target.startsWith("src/compat/")) imported.add(target.replace(/#.*/, ".ts"));
-  }
   for (const module of Object.values(BUNDLES)) imported.add(module);
   const texts = files
     .filter((path) => /\.(tsx?|[cm]js|sh|json|md|yaml|service)$/.test(path))

@@ -1,7 +1,6 @@
 /** Tells from its imports what a compiled test file needs. */
 import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { withoutAliases } from "../compat/moved-exports.js";
 import { TESTS } from "./entry-file.js";
 
 /**
@@ -31,7 +30,7 @@ interface Module {
 const known = new Map<string, Module>();
 
 function readModule(path: string): Module {
-  const text = withoutAliases(readFileSync(path, "utf8"));
+  const text = readFileSync(path, "utf8");
   const specifiers = [...text.matchAll(IMPORT)].map((match) => match[1]!);
   const is: Record<TestKind, boolean> = {
     alone: path.startsWith(TESTS) && (OF_PROCESS.test(text) || (!path.endsWith(".test.js") && HOOK.test(text))),

@@ -6,7 +6,6 @@ import { BUILD, VERSION_FILE } from "../../src/host/installation.js";
 import { DOCUMENTS } from "../../src/packages/layout.js";
 import { type Build, type PinnedModule, RECIPE_FILE, type Recipe, readBuild } from "../../src/packages/recipe.js";
 import { type Architecture, CPUS, HOME } from "../../src/packages/version.js";
-import { readMovedExports } from "../compat/moved-exports.js";
 import { manualFiles } from "../manual/files.js";
 
 const PROJECT = resolve(BUILD, "..");
@@ -85,12 +84,11 @@ function installedTexts(version: string): Record<string, string> {
   return texts;
 }
 
-/** Leaves out modules whose source was removed and which no release had, and V8's code caches, which depend on the processor. */
+/** Leaves out modules whose source was removed, and V8's code caches, which depend on the processor. */
 function compiledFiles(): string[] {
-  const moved = readMovedExports(PROJECT);
   const modules = BUILT.flatMap((part) => filesIn(`build/${part}`).map((path) => `${part}/${path}`)).filter((path) => {
     const module = path.replace(/\.js$/, "");
-    return module !== path && (module in moved || existsSync(join(PROJECT, `${module}.ts`)));
+    return module !== path && existsSync(join(PROJECT, `${module}.ts`));
   });
   const bundles = filesIn("build/bundles").filter((name) => /\.(cjs|cjs\.map|js|css)$/.test(name));
   return [...modules, "src/cli/tsctl.cjs", ...bundles.map((name) => `bundles/${name}`)];

@@ -36,14 +36,12 @@ function sources() {
 const MADE = /\.(js|js\.map|d\.ts)$/;
 
 function removeOrphans() {
-  // The modules that forward released exports have no source either.
-  const moved = JSON.parse(readFileSync(join(root, "src/compat/moved-exports.json"), "utf8"));
   for (const name of include) {
     const folder = join(root, "build", name);
     if (!existsSync(folder)) continue;
     for (const file of [...filesIn(folder)]) {
       const module = file.slice(join(root, "build").length + 1).replace(MADE, "");
-      if (MADE.test(file) && !(module in moved) && !existsSync(join(root, `${module}.ts`))) rmSync(file);
+      if (MADE.test(file) && !existsSync(join(root, `${module}.ts`))) rmSync(file);
     }
   }
 }

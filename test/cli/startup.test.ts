@@ -3,10 +3,8 @@ import { readdirSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import test from "ava";
 import type { Command } from "commander";
-import { withoutAliases } from "../../scripts/compat/moved-exports.js";
 import { buildCommandTree, loadCommands } from "../../src/cli/command-tree.js";
 import { buildProgram } from "../../src/cli/program.js";
-import { buildPart } from "../../src/compat/cli-commands.js";
 
 const ROOT = new URL("../../", import.meta.url);
 const CLI = new URL("src/cli/", ROOT);
@@ -15,9 +13,7 @@ const IMPORT = /^(?:import|export)\s(?:[^;"']*?\sfrom\s+)?["']([^"']+)["'];?$/gm
 const known = new Map<string, readonly string[]>();
 
 function specifiersOf(module: URL): readonly string[] {
-  const found =
-    known.get(module.href) ??
-    [...withoutAliases(readFileSync(module, "utf8")).matchAll(IMPORT)].map((match) => match[1]!);
+  const found = known.get(module.href) ?? [...readFileSync(module, "utf8").matchAll(IMPORT)].map((match) => match[1]!);
   known.set(module.href, found);
   return found;
 }
@@ -79,20 +75,6 @@ test("nothing in tsctl loads execa, and what every command needs loads no gRPC l
   for (const name of files) t.false(loadedBy(new URL(name, CLI)).has("execa"), name);
   for (const name of ["../client/open-connection.js", "node/list.js", "service/list.js"])
     t.false(loadedBy(new URL(name, CLI)).has("@grpc/grpc-js"), name);
-});
-
-test("a group that is built alone has the same help as in the whole program", async (t) => {
-  const whole = buildProgram(async () => {});
-  const help = (command: Command): string[] => [command.helpInformation(), ...command.commands.flatMap(help)];
-  for (const word of ["node", "service", "svc", "task", "network", "net", "debug"]) {
-    const alone = await buildPart(async () => {}, word);
-    const [group] = alone!.commands;
-    t.is(alone!.commands.length, 1, word);
-    const same = whole.commands.find((command) => command.name() === group!.name())!;
-    t.deepEqual(help(group!), help(same), word);
-  }
-  t.is(await buildPart(async () => {}, "--help"), undefined);
-  t.is(await buildPart(async () => {}, "constructor"), undefined);
 });
 
 test("a command line loads only the command that it names", async (t) => {

@@ -6,7 +6,6 @@ import { pullFailure } from "../../src/agent/images/pull-failure.js";
 import { describeExit } from "../../src/agent/runtime/exit-status.js";
 import type { Service, Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
-import { exitError, notYetText, unhealthyText } from "../../src/compat/task-status.js";
 import { viewerSnapshot } from "../../src/dashboard/server/hidden-values.js";
 import { findProblems } from "../../src/diagnosis/find-problems.js";
 import { taskError } from "../../src/manager/events/task-events.js";
@@ -16,12 +15,13 @@ import { splitOutput, withLoadOutput, withoutLoadOutput } from "../../src/model/
 import { type ClusterSnapshot, snapshotOf } from "../../src/operations/snapshot/cluster-snapshot.js";
 import type { StoreReader } from "../../src/store/tables.js";
 import { forAll } from "../for-all.js";
+import { exitError, notYetText, unhealthyText } from "../task-errors.js";
 import { overview, status } from "./sample-backups.js";
 import { manager, NOW_MS, pending, restarting, service, task } from "./sample-cluster.js";
 
 const PRINTED = "printed-by-the-program";
 const CHECK = { status: 1, output: PRINTED };
-const KILLED = exitError(describeExit(137, 1, 2 ** 26))!;
+const KILLED = exitError(describeExit(137, 1, 2 ** 26));
 /** The services have no secrets, so the store is not read. */
 const NO_STORE = {} as StoreReader;
 
@@ -40,7 +40,7 @@ const replaced =
 const FAULTS: readonly (readonly [slot: Slot, err: string])[] = [
   [restarting, "task: non-zero exit (1)"],
   [restarting, KILLED],
-  [restarting, exitError(describeExit(9, 1, 0))!],
+  [restarting, exitError(describeExit(9, 1, 0))],
   [replaced(TaskState.FAILED), KILLED],
   [replaced(TaskState.FAILED), "task: non-zero exit (137): killed, probably out of memory at 64 MiB"],
   [restarting, "task: non-zero exit (143): dockerexec: unhealthy container"],

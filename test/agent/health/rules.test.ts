@@ -2,7 +2,7 @@ import test from "ava";
 import { readHealthSpec } from "../../../src/agent/health/health-spec.js";
 import { afterCheck, type HealthState, pauseMs } from "../../../src/agent/health/health-watch.js";
 import { HealthConfig } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { unhealthyText } from "../../../src/compat/task-status.js";
+import { unhealthyText } from "../../task-errors.js";
 
 const times = { intervalMs: 30_000, timeoutMs: 2000, retries: 3, startPeriodMs: 0, startIntervalMs: 5000 };
 const fail = (reason: string): never => {

@@ -15,7 +15,6 @@ import { GetRecoveryResponse } from "../../../src/api/generated/tswarm/v1/recove
 import { JobRun_State as RunState, ScheduleStatus } from "../../../src/api/generated/tswarm/v1/schedules.js";
 import { Silence } from "../../../src/api/generated/tswarm/v1/silences.js";
 import { VolumePin } from "../../../src/api/generated/tswarm/v1/volume_pins.js";
-import { notYetText, unhealthyText } from "../../../src/compat/task-status.js";
 import { viewerSnapshot } from "../../../src/dashboard/server/hidden-values.js";
 import { findProblems } from "../../../src/diagnosis/find-problems.js";
 import { ALL_SOURCES } from "../../../src/diagnosis/sources/sources.js";
@@ -30,6 +29,7 @@ import { overview, run, status } from "../../diagnosis/sample-backups.js";
 import { DOWN, idOf, NOW_MS, node, pending, restarting, service, task } from "../../diagnosis/sample-cluster.js";
 import { routed, serving } from "../../diagnosis/sample-ingress.js";
 import { forAll } from "../../for-all.js";
+import { notYetText, unhealthyText } from "../../task-errors.js";
 
 const PRIVATE = "private-value";
 const MOUNT = {

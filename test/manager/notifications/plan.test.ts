@@ -9,7 +9,6 @@ import {
 import { BackupOverview, BackupRun_Phase as RunPhase } from "../../../src/api/generated/tswarm/v1/backups.js";
 import { ClusterImage } from "../../../src/api/generated/tswarm/v1/cluster_images.js";
 import { HealthReport } from "../../../src/api/generated/tswarm/v1/node_reports.js";
-import { notYetText, unhealthyText } from "../../../src/compat/task-status.js";
 import { findProblems } from "../../../src/diagnosis/find-problems.js";
 import type { WordedProblem } from "../../../src/diagnosis/problem.js";
 import { CLUSTER } from "../../../src/diagnosis/wording.js";
@@ -22,6 +21,7 @@ import { NO_PINS } from "../../../src/operations/volumes/pins.js";
 import { overview, run, status } from "../../diagnosis/sample-backups.js";
 import { DOWN, idOf, NOW_MS, node, restarting, service, task } from "../../diagnosis/sample-cluster.js";
 import { routed, serving } from "../../diagnosis/sample-ingress.js";
+import { notYetText, unhealthyText } from "../../task-errors.js";
 
 /** For so many seconds the cluster has these objects, and these problems besides those that follow from them. */
 type Phase = readonly [seconds: number, problems?: readonly WordedProblem[], objects?: ClusterObjects];

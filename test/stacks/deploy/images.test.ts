@@ -1,9 +1,8 @@
 /** Tests which image a service gets when the registry is reachable and when it is not. */
 import test from "ava";
 import type { ServiceSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
-import { withImages } from "../../../src/compat/stacks.js";
 import { containerOf } from "../../../src/model/workload.js";
-import type { ResolvePolicy } from "../../../src/stacks/deploy/images.js";
+import { type ResolvePolicy, resolveImages } from "../../../src/stacks/deploy/images.js";
 import { deployed, shop } from "./shop.js";
 
 /** Nothing listens at this port, so that the look-up fails at once. */
@@ -28,13 +27,17 @@ const ROWS: readonly (readonly [what: string, tag: string, resolve: ResolvePolic
 for (const [what, tag, resolve, expected, warns] of ROWS) {
   test(`--resolve-image ${resolve}: ${what}`, async (t) => {
     const warnings: string[] = [];
-    const specs = await withImages(shop(FILE.replace(':1"', `:${tag}"`)), deployed(shop(FILE), pinned).services, {
-      resolve,
-      withAuth: false,
-      env: { DOCKER_HOST: "unix:///nonexistent", DOCKER_CONFIG: "/nonexistent" },
-      timeoutMs: 5000,
-      warn: (text) => void warnings.push(text),
-    });
+    const { specs } = await resolveImages(
+      shop(FILE.replace(':1"', `:${tag}"`)),
+      deployed(shop(FILE), pinned).services,
+      {
+        resolve,
+        withAuth: false,
+        env: { DOCKER_HOST: "unix:///nonexistent", DOCKER_CONFIG: "/nonexistent" },
+        timeoutMs: 5000,
+        warn: (text) => void warnings.push(text),
+      },
+    );
     t.is(containerOf(specs.get("web")?.task)?.image, `${REGISTRY}/web${expected}`);
     t.is(warnings.length, warns ? 1 : 0, warnings.join());
   });
@@ -45,15 +48,19 @@ const OFFLINE = { resolve: "never", withAuth: false, env: {}, timeoutMs: 5000, w
 for (const image of ["nginx", "docker.io/library/nginx:latest"]) {
   test(`an unchanged image that is written as ${image} keeps its digest`, async (t) => {
     const stack = shop(`services: { web: { image: "${image}" } }`);
-    const specs = await withImages(stack, deployed(stack, pinned).services, OFFLINE);
+    const { specs } = await resolveImages(stack, deployed(stack, pinned).services, OFFLINE);
     t.is(containerOf(specs.get("web")?.task)?.image, `nginx:latest${DIGEST}`);
   });
 }
 
 test("the platform of the file restricts placement for as long as the file names it", async (t) => {
   const onArm = shop("services: { web: { image: nginx:1, platform: linux/arm64 } }");
-  const created = await withImages(onArm, [], OFFLINE);
+  const { specs: created } = await resolveImages(onArm, [], OFFLINE);
   t.deepEqual(created.get("web")?.task?.placement?.platforms, [{ os: "linux", architecture: "arm64" }]);
-  const updated = await withImages(shop("services: { web: { image: nginx:1 } }"), deployed(onArm).services, OFFLINE);
+  const { specs: updated } = await resolveImages(
+    shop("services: { web: { image: nginx:1 } }"),
+    deployed(onArm).services,
+    OFFLINE,
+  );
   t.deepEqual(updated.get("web")?.task?.placement?.platforms, []);
 });

@@ -2,11 +2,13 @@
 import test from "ava";
 import { Service, type Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { Deployment_State } from "../../../src/api/generated/tswarm/v1/deployments.js";
 import { openConnection } from "../../../src/client/open-connection.js";
-import { deploy } from "../../../src/compat/stacks.js";
 import { FailedAttempts } from "../../../src/operations/convergence/failed-attempts.js";
 import type { ServiceView } from "../../../src/operations/convergence/view.js";
 import { pauseAfter } from "../../../src/operations/poll.js";
+import { deployInClient } from "../../../src/rollout/deploy-in-client.js";
+import { deploymentOfFiles } from "../../../src/rollout/plan/deployment-plan.js";
 import { id, processService, taskOf } from "../../cli/fixtures.js";
 import { Peer } from "../../cli/peer.js";
 import { EMPTY, plan, shop } from "./shop.js";
@@ -20,12 +22,9 @@ test("a deployment does not pause for the time that its writes took", async (t) 
   });
   peer.tasks = () => peer.services.map((service) => taskOf(service, 1));
   let nowMs = 0;
-  const options = {
+  const watcher = {
     now: () => nowMs,
     signal: AbortSignal.timeout(60_000),
-    detach: false,
-    ignoreOrder: false,
-    verifyMs: 0,
     // Each write takes an hour by this clock.
     did() {
       nowMs += 3_600_000;
@@ -33,8 +32,11 @@ test("a deployment does not pause for the time that its writes took", async (t) 
     progress() {},
     warn() {},
     tell() {},
+    async failed() {},
   };
-  await t.notThrowsAsync(deploy(connection, plan(shop("services: { web: { image: nginx } }"), EMPTY), EMPTY, options));
+  const files = plan(shop("services: { web: { image: nginx } }"), EMPTY);
+  const { state } = await deployInClient(connection, deploymentOfFiles(files, EMPTY, [], {}), watcher);
+  t.is(state, Deployment_State.SUCCEEDED);
 });
 
 test("a poll pauses briefly, and keeps a slow manager busy for half of the time at most", (t) => {

@@ -36,7 +36,6 @@ const LISTS = [
   ["commands and flags of tsctl", "docs/tsctl.md", flagsOf],
   ["commands and flags of tswarmd", "docs/tswarmd.md", flagsOf],
   ["RPCs and their callers", "test/api/authorization/roles.txt", pairsOf],
-  ["exports", "src/compat/released-exports.txt", pairsOf],
 ] as const;
 
 for (const [what, path, read] of LISTS) {
