@@ -1,7 +1,7 @@
 /** Removes objects that a stack does not need any more, after a deployment and when the whole stack is removed. */
 import { ControlService } from "../api/generated/docker/swarmkit/v1/control.js";
 import { isArchiveSecret } from "../model/stacks/project-files.js";
-import { refusalOf } from "../model/status/older-peers.js";
+import { refusalOf } from "../model/status/sentence-facts.js";
 import { type Connection, RpcError } from "../operations/connection.js";
 import { releasesIfAny } from "../operations/history/releases.js";
 import { listServices } from "../operations/objects.js";

@@ -8,7 +8,7 @@ import { messageOf } from "../../src/manager/features/monitoring/notifications/m
 import { type AlertState, planAlerts } from "../../src/manager/features/monitoring/notifications/plan.js";
 import { STACK_LABEL } from "../../src/model/labels/stack-labels.js";
 import { readNodeNotes, writeNodeNotes } from "../../src/model/status/node-notes.js";
-import { wasCanceled } from "../../src/model/status/older-peers.js";
+import { wasCanceled } from "../../src/model/status/sentence-facts.js";
 import { readReport, taskRefusal, writeReport } from "../../src/model/status/task-report.js";
 import { readUpdate, withUpdate } from "../../src/model/status/update-report.js";
 import { type ClusterObjects, snapshotOf } from "../../src/operations/snapshot/cluster-snapshot.js";

@@ -14,7 +14,7 @@ import {
   readClosedReason,
   readUnmetClaim,
   wasCanceled,
-} from "../../src/model/status/older-peers.js";
+} from "../../src/model/status/sentence-facts.js";
 import { snapshotOf } from "../../src/operations/snapshot/cluster-snapshot.js";
 import { NOW_MS, node as sampleNode } from "../diagnosis/sample-cluster.js";
 import { enabled, proxyWorld, putSettings, routedService } from "../manager/ingress/proxy-world.js";

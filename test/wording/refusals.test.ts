@@ -9,7 +9,7 @@ import { garbled } from "./garbled.js";
 type Code = typeof import("../../src/client/open-connection.js") &
   typeof import("../../src/client/rpc/call-batches.js") &
   typeof import("../../src/manager/features/storage/volumes/service-checks.js") &
-  typeof import("../../src/model/status/older-peers.js") &
+  typeof import("../../src/model/status/sentence-facts.js") &
   typeof import("../manager/service-write.js") &
   typeof import("../manager/test-cluster.js") &
   typeof import("../manager/volumes/volume-world.js");
@@ -18,7 +18,7 @@ const code = await garbled<Code>(
     "src/client/open-connection.ts",
     "src/client/rpc/call-batches.ts",
     "src/manager/features/storage/volumes/service-checks.ts",
-    "src/model/status/older-peers.ts",
+    "src/model/status/sentence-facts.ts",
     "test/manager/service-write.ts",
     "test/manager/test-cluster.ts",
     "test/manager/volumes/volume-world.ts",

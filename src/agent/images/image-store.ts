@@ -9,7 +9,7 @@ import type { Log } from "../../log/log.js";
 import { isClusterImage } from "../../model/images/cluster-images.js";
 import { familiarText, parseImage, withDigest } from "../../model/images/image-reference.js";
 import type { Reason } from "../../model/status/failure-reasons.js";
-import { refusalOf } from "../../model/status/older-peers.js";
+import { refusalOf } from "../../model/status/sentence-facts.js";
 import { PHRASE } from "../../model/status/sentences.js";
 import type { OnProgress } from "../../model/status/task-report.js";
 import { formatBytes } from "../../model/text/format.js";

@@ -9,7 +9,7 @@ import type { GenericResource, PluginDescription, PortConfig } from "../../api/g
 import type { TaskPath } from "../../api/generated/tswarm/v1/access.js";
 import type { Clock } from "../../async/clock.js";
 import type { Reason } from "../../model/status/failure-reasons.js";
-import type { EngineProblemKind } from "../../model/status/older-peers.js";
+import type { EngineProblemKind } from "../../model/status/sentence-facts.js";
 import type { Failure } from "../../model/status/task-failure.js";
 import type { OnProgress } from "../../model/status/task-report.js";
 import type { TaskLogs } from "./task-logs.js";

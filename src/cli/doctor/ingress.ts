@@ -1,7 +1,7 @@
 /** Checks the HTTPS proxy of a node that is chosen to run it. The node works without it, so nothing here is a failure. */
 import type { LocalProxy } from "../../api/generated/tswarm/v1/node.js";
 import { about, type Finding, say } from "../../model/findings/finding.js";
-import { busyPortOf } from "../../model/status/older-peers.js";
+import { busyPortOf } from "../../model/status/sentence-facts.js";
 import { portHolders } from "./security/processes.js";
 
 /** The check's name in JSON, where programs look for it. */

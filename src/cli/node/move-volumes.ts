@@ -3,7 +3,7 @@
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability, type NodeSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
-import { refusalOf, wouldJoinSibling } from "../../model/status/older-peers.js";
+import { refusalOf, wouldJoinSibling } from "../../model/status/sentence-facts.js";
 import type { Connection } from "../../operations/connection.js";
 import { ClientError } from "../../operations/failure.js";
 import { changeNode } from "../../operations/nodes/change-node.js";

@@ -11,7 +11,7 @@ import { attempt } from "../../async/attempt.js";
 import { isDown } from "../../diagnosis/facts.js";
 import { nodeMatches, parseConstraints } from "../../model/constraint.js";
 import { retireCommand, tiedNode } from "../../model/nodes/node-ties.js";
-import { wouldJoinSibling } from "../../model/status/older-peers.js";
+import { wouldJoinSibling } from "../../model/status/sentence-facts.js";
 import { hasEnded } from "../../model/task-states.js";
 import { counted } from "../../model/text/format.js";
 import { nameList } from "../../operations/name-list.js";

@@ -3,7 +3,7 @@ import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import { DeploymentsService } from "../../api/generated/tswarm/v1/deployments.js";
 import { lostMigrationsText } from "../../model/backups/lost-schema-migrations.js";
 import { hasComposeMeaning } from "../../model/stacks/compose-meaning.js";
-import { refusalOf } from "../../model/status/older-peers.js";
+import { refusalOf } from "../../model/status/sentence-facts.js";
 import { ANONYMOUS_NAME } from "../../model/volumes/unpinned-data.js";
 import { namesVolumes, slotUser, volumeUses } from "../../model/volumes/volume-use.js";
 import { mountsOf } from "../../model/workload.js";

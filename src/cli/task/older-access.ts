@@ -1,4 +1,4 @@
-import { refusalOf } from "../../model/status/older-peers.js";
+import { refusalOf } from "../../model/status/sentence-facts.js";
 import { hasStatus } from "../../operations/connection.js";
 import { Status } from "../../operations/rpc-status.js";
 import { CommandError } from "../failure.js";

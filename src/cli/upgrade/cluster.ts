@@ -9,7 +9,7 @@ import type { ProxyStatus } from "../../api/generated/tswarm/v1/ingress.js";
 import { NodeMembersService } from "../../api/generated/tswarm/v1/members.js";
 import { VolumeMove_Phase as MovePhase } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { isDockerNode, VERSION_LABEL } from "../../model/labels/node-labels.js";
-import { refusalOf } from "../../model/status/older-peers.js";
+import { refusalOf } from "../../model/status/sentence-facts.js";
 import { knownBackups } from "../../operations/backups/calls.js";
 import { type Connection, hasStatus } from "../../operations/connection.js";
 import { ClientError } from "../../operations/failure.js";

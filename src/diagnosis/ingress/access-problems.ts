@@ -2,7 +2,7 @@
 
 import { getOrAdd } from "../../async/get-or-add.js";
 import { bypassOf } from "../../model/ingress/route-bypass.js";
-import { readClosedReason } from "../../model/status/older-peers.js";
+import { readClosedReason } from "../../model/status/sentence-facts.js";
 import { lackingMiddlewares, type MiddlewareLookUp, middlewareLookUp } from "../../model/traefik/counterparts.js";
 import { nameList } from "../../operations/name-list.js";
 import { serviceName } from "../../operations/objects.js";

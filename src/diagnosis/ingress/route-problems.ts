@@ -13,7 +13,7 @@ import {
 } from "../../model/ingress/http-routes.js";
 import { taskTarget } from "../../model/ingress/http-targets.js";
 import { isStoppedByUser } from "../../model/stacks/user-stop.js";
-import { readUnmetClaim } from "../../model/status/older-peers.js";
+import { readUnmetClaim } from "../../model/status/sentence-facts.js";
 import { isUpdating } from "../../model/updates/last-converged.js";
 import { nameList } from "../../operations/name-list.js";
 import { serviceName } from "../../operations/objects.js";

@@ -18,7 +18,7 @@ import {
 import { isPublicAddress } from "../../model/network/public-address.js";
 import { faultyDisksOf } from "../../model/nodes/disk-faults.js";
 import { pathNotesOf, readNodeNotes } from "../../model/status/node-notes.js";
-import { engineProblemKind, needsUpgrade } from "../../model/status/older-peers.js";
+import { engineProblemKind, needsUpgrade } from "../../model/status/sentence-facts.js";
 import { isWanted, stateOf } from "../../model/task-states.js";
 import { containerOf } from "../../model/workload.js";
 import { nameList } from "../../operations/name-list.js";

@@ -1,7 +1,7 @@
 /** Finds moves of volumes that have failed or cannot finish. This module is pure. */
 import { VolumeMove_Phase as Phase, type VolumeMove } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { timestampMs } from "../../api/time.js";
-import { wasCanceled } from "../../model/status/older-peers.js";
+import { wasCanceled } from "../../model/status/sentence-facts.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
 import { hasFailed } from "../../operations/volumes/follow-move.js";
 import type { Problem } from "../problem.js";

@@ -4,7 +4,7 @@ import type { Platform } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { type ClusterImage, ClusterImagesService } from "../../api/generated/tswarm/v1/cluster_images.js";
 import { clusterImageName, clusterImagesOf, isClusterImage } from "../../model/images/cluster-images.js";
 import { parseImage } from "../../model/images/image-reference.js";
-import { refusalOf } from "../../model/status/older-peers.js";
+import { refusalOf } from "../../model/status/sentence-facts.js";
 import { type Connection, hasStatus } from "../connection.js";
 import { ClientError } from "../failure.js";
 import { Status } from "../rpc-status.js";

@@ -1,6 +1,6 @@
 /** Reads the state of the ingress: settings, routes, certificates and proxies. */
 import { IngressService, type IngressStatus } from "../../api/generated/tswarm/v1/ingress.js";
-import { refusalOf } from "../../model/status/older-peers.js";
+import { refusalOf } from "../../model/status/sentence-facts.js";
 import { type Connection, hasStatus, RpcError } from "../connection.js";
 import { Status } from "../rpc-status.js";
 

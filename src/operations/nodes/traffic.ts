@@ -1,6 +1,6 @@
 /** Reads what the nodes' load balancers have counted. */
 import { InspectorService, type TrafficRequest, type TrafficResponse } from "../../api/generated/tswarm/v1/link.js";
-import { refusalOf } from "../../model/status/older-peers.js";
+import { refusalOf } from "../../model/status/sentence-facts.js";
 import { type Connection, hasStatus, RpcError } from "../connection.js";
 import { Status } from "../rpc-status.js";
 

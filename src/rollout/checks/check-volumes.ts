@@ -3,8 +3,8 @@ import type { ServiceSpec, TaskSpec } from "../../api/generated/docker/swarmkit/
 import type { ForeseenWait } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { listWarnings } from "../../model/network/listed-ports.js";
 import { openingWarnings } from "../../model/ports/publish-opening.js";
-import { foreseenWaits } from "../../model/status/older-peers.js";
 import { isPassing } from "../../model/status/refusal.js";
+import { foreseenWaits } from "../../model/status/sentence-facts.js";
 import { slotUser, volumeUses } from "../../model/volumes/volume-use.js";
 import { processRuntime, readWorkload } from "../../model/workload.js";
 import { type Connection, RpcError } from "../../operations/connection.js";

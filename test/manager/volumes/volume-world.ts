@@ -43,7 +43,7 @@ import { hasEnded, isWanted, stateOf, statusAt } from "../../../src/manager/task
 import { FEATURES as CAPABILITIES, FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
 import { EXISTING_VOLUMES_LABEL } from "../../../src/model/labels/task-label.js";
 import { NETWORK_OF_LABEL, ownerTaskId } from "../../../src/model/sidecars.js";
-import { foreseenWaits } from "../../../src/model/status/older-peers.js";
+import { foreseenWaits } from "../../../src/model/status/sentence-facts.js";
 import { volumeUses } from "../../../src/model/volumes/volume-use.js";
 import { StatusError } from "../../../src/rpc/status-error.js";
 import type { CallerIdentity } from "../../../src/security/identity.js";

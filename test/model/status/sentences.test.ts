@@ -1,7 +1,7 @@
 /** The sentences are those that released versions and Docker have stored, so this table never changes with the writers. */
 import test from "ava";
-import { readClosedReason } from "../../../src/model/status/older-peers.js";
 import { splitOutput } from "../../../src/model/status/program-output.js";
+import { readClosedReason } from "../../../src/model/status/sentence-facts.js";
 
 // biome-ignore format: a table
 const CASES: readonly (readonly [read: (sentence: string) => unknown, sentence: string, meaning: unknown])[] = [

@@ -8,7 +8,7 @@ import { ProbeOutcome as Outcome, Probe, ProbeKind } from "../../../api/generate
 import { about, type Finding, say, wordsOf } from "../../../model/findings/finding.js";
 import { dataPathAddress, TUNNEL_ADDRESS_LABEL } from "../../../model/labels/node-labels.js";
 import { GOSSIP_PORT, WITHOUT_GOSSIP } from "../../../model/network/gossip-port.js";
-import { gossipCauseOf } from "../../../model/status/older-peers.js";
+import { gossipCauseOf } from "../../../model/status/sentence-facts.js";
 import { nameList } from "../../../operations/name-list.js";
 import { nodeName } from "../../../operations/objects.js";
 import { hasAnswered, isGossiping, type NodeView } from "../members/views.js";

@@ -4,7 +4,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { ControlService } from "../../../api/generated/docker/swarmkit/v1/control.js";
 import { labelWarnings } from "../../../model/labels/label-faults.js";
 import { predefinedNetwork } from "../../../model/network/node-local-networks.js";
-import { refusalOf } from "../../../model/status/older-peers.js";
+import { refusalOf } from "../../../model/status/sentence-facts.js";
 import { readSubnetUse } from "../../../operations/address-use.js";
 import { type Connection, hasStatus, RpcError, UnreachableError } from "../../../operations/connection.js";
 import { releasesIfAny } from "../../../operations/history/releases.js";

@@ -4,8 +4,8 @@ import type { Damage } from "../../../../api/generated/tswarm/v1/restic.js";
 import type { VolumeRestore } from "../../../../api/generated/tswarm/v1/restores.js";
 import { compareTimes, timestampOf } from "../../../../api/time.js";
 import type { BackupSubject } from "../../../../model/backups/health.js";
-import { refusalOf } from "../../../../model/status/older-peers.js";
 import { withoutLoadOutput } from "../../../../model/status/program-output.js";
+import { refusalOf } from "../../../../model/status/sentence-facts.js";
 import type { RecordWriter } from "../../../resource-records.js";
 import { BACKUPS, recordOf, TARGETS } from "./records.js";
 
