@@ -1,10 +1,11 @@
 /**
- * Measures a good `tsctl up` of a project that builds one replica, beside the last version without the defaults of new
- * projects. Each version has a cluster of its own, and they take turns. Usage: project-releases.js [ROUNDS]
+ * Measures a good `tsctl up` of a project that builds one replica, beside the previous release. Each version has a
+ * cluster of its own, and they take turns. Usage: project-releases.js [ROUNDS]
  */
 import { execFileSync } from "node:child_process";
 import { BUILD } from "../scripts/fabric/programs.js";
 import { WATCH_MS } from "../src/cli/up/release.js";
+import { PREVIOUS_RELEASE } from "../src/model/nodes/levels.js";
 import { releasedBuild } from "../test/cluster/released-build.js";
 import { HttpsBed } from "../test/https/bed.js";
 import { nodeImage, nodeSite } from "../test/https/projects/node-site.js";
@@ -12,8 +13,7 @@ import { Project, prepare } from "../test/https/projects/project.js";
 import { removeOnSignal } from "./remove-on-signal.js";
 import { type Figure, median, printFigures, spread } from "./table.js";
 
-const BEFORE_DEFAULTS = "8e0b8e6f";
-const EARLIER_WATCH_MS = 1000;
+const BRIEF_WATCH_MS = 1000;
 const ROUNDS = Number(process.argv[2] ?? 5);
 
 interface Side {
@@ -45,12 +45,12 @@ async function measure({ project, flags, watchMs, seconds }: Side): Promise<void
 
 function compared(what: string, { seconds }: Side, before: Side): readonly Figure[] {
   return [
-    { what: `${what}, s`, value: spread(seconds), beside: `${spread(before.seconds)} with ${BEFORE_DEFAULTS}` },
+    { what: `${what}, s`, value: spread(seconds), beside: `${spread(before.seconds)} with ${PREVIOUS_RELEASE}` },
     { what: "the ratio of the medians", value: (median(seconds) / median(before.seconds)).toFixed(2), beside: "≤ 1.1" },
   ];
 }
 
-const earlierBuild = releasedBuild(BEFORE_DEFAULTS);
+const earlierBuild = releasedBuild();
 // A code cache fits only the Node.js that has made it, and without one the earlier version would start more slowly.
 execFileSync(process.execPath, [`${earlierBuild}/src/daemon/write-code-caches.js`]);
 
@@ -58,16 +58,17 @@ const remove = async (): Promise<void> => void (await Promise.all(beds.map((bed)
 removeOnSignal({ remove });
 try {
   const [earlier, project] = [await start(earlierBuild), await start(BUILD)];
-  const before: Side = { project: earlier, flags: [], watchMs: EARLIER_WATCH_MS, seconds: [] };
-  const plain: Side = { project, flags: [], watchMs: WATCH_MS, seconds: [] };
+  const plain = { flags: [], watchMs: WATCH_MS };
   // A long watch could hide other waits that run at the same time.
-  const brief: Side = { project, flags: ["--verify", `${EARLIER_WATCH_MS}ms`], watchMs: EARLIER_WATCH_MS, seconds: [] };
-  const sides = [before, plain, brief];
+  const brief = { flags: ["--verify", `${BRIEF_WATCH_MS}ms`], watchMs: BRIEF_WATCH_MS };
+  const sides = [plain, brief].flatMap((way) =>
+    [project, earlier].map((one): Side => ({ ...way, project: one, seconds: [] })),
+  );
   for (let round = 0; round < ROUNDS; round++)
     for (let turn = 0; turn < sides.length; turn++) await measure(sides[(round + turn) % sides.length]!);
   printFigures([
-    ...compared("up without flags, less its watch", plain, before),
-    ...compared("the same with the earlier watch of 1 s", brief, before),
+    ...compared("up without flags, less its watch", sides[0]!, sides[1]!),
+    ...compared("the same with a watch of 1 s", sides[2]!, sides[3]!),
   ]);
 } finally {
   await remove();

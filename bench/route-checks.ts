@@ -1,6 +1,6 @@
 /**
- * Measures how soon route checks take a hung replica out of rotation, and what they cost beside the last version
- * without them. The proxy runs on host1, and the tasks on host2. Usage: route-checks.js [PART…], of PARTS.
+ * Measures how soon route checks take a hung replica out of rotation, and what they cost beside a cluster whose
+ * routes have none. The proxy runs on host1, and the tasks on host2. Usage: route-checks.js [PART…], of PARTS.
  */
 import { execFile } from "node:child_process";
 import { writeFileSync } from "node:fs";
@@ -10,14 +10,13 @@ import { promisify } from "node:util";
 import { until } from "../scripts/fabric/poll.js";
 import { BUILD } from "../scripts/fabric/programs.js";
 import { fails, passes } from "../src/model/ingress/check-results.js";
-import { releasedBuild } from "../test/cluster/released-build.js";
 import { BACKEND, HttpsBed } from "../test/https/bed.js";
 import { processCpuMs } from "./process-cpu.js";
 import { removeOnSignal } from "./remove-on-signal.js";
 import { type Figure, printFigures, spread } from "./table.js";
 
-const BEFORE_CHECKS = "088627d5";
-const BUILDS = [BUILD, releasedBuild(BEFORE_CHECKS)];
+/** The labels of the routes in each of the two clusters. */
+const SIDES = [{}, { "tswarm.http.check": "none" }] as const;
 const ROUNDS = 5;
 const ON_HOST2 = "node.hostname==host2";
 /** The interval of the checks, which they reach at about this age of a task. */
@@ -27,7 +26,7 @@ const VISITOR_PAUSE_MS = 7500;
 const SPREAD_MS = 250;
 const IDLE_TASKS = 100;
 
-/** One for each of BUILDS. */
+/** One for each of SIDES. */
 const beds: HttpsBed[] = [];
 
 /** @returns the seconds from the first lost request until the proxy sends the hung task no more */
@@ -81,10 +80,10 @@ function hung(): Promise<readonly Figure[]> {
   );
 }
 
-/** @returns the seconds that a build's own tsctl takes */
+/** @returns the seconds that tsctl takes */
 async function deploy(side: number, stack: string, version: number, replicas: number, order: string): Promise<number> {
   const { directory, socket } = beds[side]!.cluster;
-  const labels = { "tswarm.http.host": `${stack}.example.test`, "tswarm.http.port": "8000" };
+  const labels = { "tswarm.http.host": `${stack}.example.test`, "tswarm.http.port": "8000", ...SIDES[side] };
   const web = {
     "x-tswarm-process": true,
     command: BACKEND,
@@ -95,7 +94,7 @@ async function deploy(side: number, stack: string, version: number, replicas: nu
   writeFileSync(file, JSON.stringify({ services: { web } }));
   const begunMs = performance.now();
   await promisify(execFile)(process.execPath, [
-    `${BUILDS[side]}/src/cli/main.js`,
+    `${BUILD}/src/cli/main.js`,
     "-s",
     socket,
     "stack",
@@ -146,18 +145,16 @@ async function deployments(): Promise<readonly Figure[]> {
 
 async function idle(): Promise<readonly Figure[]> {
   const flags = ["--replicas", String(IDLE_TASKS), "--constraint", ON_HOST2, "--stop-signal", "SIGKILL"];
-  for (const bed of beds) {
+  for (const [side, bed] of beds.entries()) {
     const { directory } = bed.cluster;
+    const labels = Object.entries(SIDES[side]!).flatMap(([key, value]) => ["--label", `${key}=${value}`]);
     writeFileSync(join(directory, "index.html"), "x".repeat(50_000));
-    await bed.createService("idle", { host: "idle.test", certificate: "none" }, flags, [
-      "busybox",
-      "httpd",
-      "-f",
-      "-p",
-      "8000",
-      "-h",
-      directory,
-    ]);
+    await bed.createService(
+      "idle",
+      { host: "idle.test", certificate: "none" },
+      [...flags, ...labels],
+      ["busybox", "httpd", "-f", "-p", "8000", "-h", directory],
+    );
   }
   await until("all tasks pass", async () => (await beds[0]!.checkResults("idle")).filter(passes).length === IDLE_TASKS);
   await pause(2 * INTERVAL_MS);
@@ -193,11 +190,10 @@ const asked = process.argv.slice(2);
 const remove = async (): Promise<void> => void (await Promise.all(beds.map((bed) => bed.remove())));
 removeOnSignal({ remove });
 try {
-  for (const build of BUILDS) {
+  while (beds.length < SIDES.length) {
     const bed = await HttpsBed.start({
       tag: `b${beds.length}${process.pid % 10_000}`,
       hosts: ["host1", "host2"],
-      build,
     });
     beds.push(bed);
     await bed.enable("--constraint", "node.hostname==host1");

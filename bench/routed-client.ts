@@ -1,8 +1,9 @@
-/** Measures what a client behind a router gets from a published port, beside a cluster of 0.4.0 in the same run. */
+/** Measures what a client behind a router gets from a published port, beside a cluster of the previous release in the same run. */
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Cluster } from "../scripts/fabric/cluster.js";
+import { PREVIOUS_RELEASE } from "../src/model/nodes/levels.js";
 import { succeeds } from "../test/agent/mesh/differential/exchange.js";
 import { HOST_ADDRESSES, Internet, nft } from "../test/agent/mesh/differential/internet.js";
 import { releasedBuild } from "../test/cluster/released-build.js";
@@ -76,13 +77,13 @@ async function outageMs({ cluster, internet }: Site): Promise<number> {
   return performance.now() - startedMs;
 }
 
-await withSite("brold", releasedBuild("9a3bfbf0"), (before) =>
+await withSite("brold", releasedBuild(), (before) =>
   withSite("brnew", undefined, async (now) => {
     const figures: Figure[] = [];
     const add = (what: string, peer: string, { first, second, percent }: Awaited<ReturnType<typeof pairs>>): void => {
       figures.push({ what, value: spread(first), beside: `${peer} ${spread(second)}; ${spread(percent)} % of that` });
     };
-    for (const [name, site] of Object.entries({ "": now, " in 0.4.0": before })) {
+    for (const [name, site] of Object.entries({ "": now, [` in ${PREVIOUS_RELEASE}`]: before })) {
       const times = await pairs(
         4 * PAIRS,
         () => handshakeMs(site, 8443),
@@ -97,7 +98,7 @@ await withSite("brold", releasedBuild("9a3bfbf0"), (before) =>
     ] as const) {
       add(
         what,
-        "0.4.0",
+        PREVIOUS_RELEASE,
         await pairs(
           PAIRS,
           () => measure(now),

@@ -1,7 +1,8 @@
 /**
- * Compares the routing mesh with that of an earlier release, on the real processor. Both clusters exist at once and
+ * Compares the routing mesh with that of the previous release, on the real processor. Both clusters exist at once and
  * take turns, because this clock also counts what else the machine does. Usage: routing-mesh-release.js [ROUNDS]
  */
+import { PREVIOUS_RELEASE } from "../src/model/nodes/levels.js";
 import { releasedBuild } from "../test/cluster/released-build.js";
 import { removeOnSignal } from "./remove-on-signal.js";
 import { ClusterMesh } from "./routing-mesh/cluster-mesh.js";
@@ -10,13 +11,12 @@ import { prepareHosts } from "./routing-mesh/mesh.js";
 import { buildTraffic, type Call, measure, type Rates, whileStopped } from "./routing-mesh/traffic.js";
 import { type Figure, printFigures } from "./table.js";
 
-const RELEASE = "088627d5";
 const PATHS = ["remote", "local", "vip"] as const;
 const ROUNDS = Number(process.argv[2] ?? 21);
 const LENGTH = 2;
 
 buildTraffic();
-const earlier = releasedBuild(RELEASE);
+const earlier = releasedBuild();
 const clusters = [prepareHosts("mnew", PATHS), prepareHosts("mold", PATHS, earlier)];
 const meshes = clusters.map((cluster) => new ClusterMesh(cluster, "tswarm"));
 const remove = async () => void (await Promise.all(meshes.map((mesh) => mesh.remove())));
@@ -27,8 +27,12 @@ try {
   for (const path of PATHS) {
     const [ours, theirs] = inTurns(await Promise.all(meshes.map((mesh) => mesh.open(path))));
     figures.push(
-      { what: `${TITLES[path]}: ${RELEASE}`, value: medians(theirs) },
-      { what: `${TITLES[path]}: this build`, value: medians(ours), beside: `${ratios(ours, theirs)} of ${RELEASE}` },
+      { what: `${TITLES[path]}: ${PREVIOUS_RELEASE}`, value: medians(theirs) },
+      {
+        what: `${TITLES[path]}: this build`,
+        value: medians(ours),
+        beside: `${ratios(ours, theirs)} of ${PREVIOUS_RELEASE}`,
+      },
     );
   }
   console.log(`${ROUNDS} rounds. ${LEGEND}\n`);

@@ -1,6 +1,6 @@
 /**
  * Measures how long `tsctl stack deploy` goes on after the last task runs and the time of --verify has passed, and the
- * whole command beside a cluster of 0.4.0 in the same run.
+ * whole command beside a cluster of the previous release in the same run.
  * STACK_SIZES=10,100 chooses the numbers of services. The last STACK_TASKS of them have one task each, and the others none.
  */
 
@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { Cluster } from "../scripts/fabric/cluster.js";
 import { timestampMs } from "../src/api/time.js";
 import { openConnection } from "../src/client/open-connection.js";
+import { PREVIOUS_RELEASE } from "../src/model/nodes/levels.js";
 import { listTasks } from "../src/operations/objects.js";
 import { releasedBuild } from "../test/cluster/released-build.js";
 import { removeOnSignal } from "./remove-on-signal.js";
@@ -34,7 +35,7 @@ async function startCluster(tag: string, build?: string): Promise<Cluster> {
   return started;
 }
 
-const released = await startCluster("a", releasedBuild("9a3bfbf0"));
+const released = await startCluster("a", releasedBuild());
 const present = await startCluster("b");
 try {
   const figures: Figure[] = [];
@@ -57,8 +58,12 @@ try {
     figures.push(
       { what: `${stack}: start of stack deploy → the last task runs, ms`, value: of("runningMs") },
       { what: `${stack}: verified → stack deploy has returned, ms`, value: of("lateMs"), beside: "target ≤ 1000" },
-      { what: `${stack}: stack deploy, ms`, value: spread(first, 0), beside: `0.4.0: ${spread(second, 0)}` },
-      { what: `${stack}: stack deploy, % of 0.4.0`, value: spread(percent, 0), beside: "target ≤ 100" },
+      {
+        what: `${stack}: stack deploy, ms`,
+        value: spread(first, 0),
+        beside: `${PREVIOUS_RELEASE}: ${spread(second, 0)}`,
+      },
+      { what: `${stack}: stack deploy, % of ${PREVIOUS_RELEASE}`, value: spread(percent, 0), beside: "target ≤ 100" },
     );
   }
   printFigures(figures);

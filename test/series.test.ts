@@ -1,7 +1,7 @@
 /** Checks scripts/series/list.ts against the test files, and against the table of promises in docs/testing.md. */
 import { join } from "node:path";
 import test from "ava";
-import { DEEPER, FIRST, NAMED, NEED_COMMIT, NEED_SHARED } from "../scripts/series/list.js";
+import { DEEPER, FIRST, NAMED, NEED_COMMIT, NEED_SHARED, PREVIOUS_COMMIT } from "../scripts/series/list.js";
 import { matches, runsIn, select } from "../scripts/series/select.js";
 import { chapters, rows } from "./docs/markdown.js";
 import { importsOf, projectFiles, sourceText } from "./sources.js";
@@ -24,21 +24,21 @@ function testsWith(pattern: RegExp): readonly string[] {
 }
 
 test("every name in the list stands for a test file", (t) => {
-  const patterns = [NAMED, NEED_SHARED, NEED_COMMIT, { DEEPER, FIRST }].flatMap((list) => Object.values(list).flat());
+  const patterns = [NAMED, NEED_SHARED, { NEED_COMMIT, DEEPER, FIRST }].flatMap((list) => Object.values(list).flat());
   t.deepEqual(
     patterns.filter((pattern) => !NAMES.some((name) => matches([pattern], name))),
     [],
   );
 });
 
-test("the list knows every test that reads ../shared or builds an earlier release", (t) => {
+test("the list knows every test that reads ../shared or builds the previous release", (t) => {
   t.deepEqual(testsWith(/\.\.\/shared\b/), namedIn(NEED_SHARED));
-  t.deepEqual(testsWith(/\bbuildCommit\(/), namedIn(NEED_COMMIT));
+  t.deepEqual(testsWith(/\bbuildCommit\(/), namedIn({ NEED_COMMIT }));
 });
 
 test("npm test needs nothing but a clone, and npm run test:promises has every test that reads ../shared", (t) => {
   t.deepEqual(
-    [...namedIn(NEED_SHARED), ...namedIn(NEED_COMMIT)].filter((name) => runsIn("test", name)),
+    [...namedIn(NEED_SHARED), ...namedIn({ NEED_COMMIT })].filter((name) => runsIn("test", name)),
     [],
   );
   t.deepEqual(namedIn(NEED_SHARED).filter(isPromise), namedIn(NEED_SHARED));
@@ -58,11 +58,11 @@ test("without ../shared and the history, the tests that need them are left out, 
     leftOut.map(({ reason }) => reason),
     [
       ...Object.keys(NEED_SHARED).map((folder) => `../shared/${folder} is absent`),
-      "this clone lacks the commit 8e0b8e6f",
+      `this clone lacks the commit ${PREVIOUS_COMMIT}`,
     ],
   );
   t.deepEqual(select("timed", project).leftOut, [
-    { names: ["cluster/upgrade-under-load"], reason: "this clone lacks the commit 8e0b8e6f" },
+    { names: ["cluster/upgrade-under-load"], reason: `this clone lacks the commit ${PREVIOUS_COMMIT}` },
   ]);
   t.deepEqual(
     [...names, ...leftOut.flatMap((one) => one.names)].sort(),

@@ -1,4 +1,4 @@
-/** Builds the earlier releases that the given series need, so that the setup does it while it waits for downloads. */
+/** Builds the previous release if the given series need it, so that the setup does it while it waits for downloads. */
 import { releasedBuild } from "../../test/cluster/released-build.js";
 import { NEED_COMMIT } from "./list.js";
 import { isSeries, matches, select } from "./select.js";
@@ -7,6 +7,4 @@ const names = process.argv.slice(2).flatMap((series) => {
   if (!isSeries(series)) throw new Error(`no series "${series}"; see scripts/series/list.ts`);
   return select(series).names;
 });
-for (const [commit, patterns] of Object.entries(NEED_COMMIT)) {
-  if (names.some((name) => matches(patterns, name))) releasedBuild(commit);
-}
+if (names.some((name) => matches(NEED_COMMIT, name))) releasedBuild();

@@ -42,13 +42,10 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
   timed: ["cluster/failover-time", "cluster/postgres-ha", "cluster/upgrade-under-load", "interop/migration"],
   /** `npm run soak`: long tests of whole clusters. */
   soak: [
-    "agent/ingress/released-proxy",
-    "agent/mesh/older-mesh",
     "agent/volumes/transfer-upgrade",
     "backups/*",
     "cluster/address-change",
     "cluster/at-most-one",
-    "cluster/commands-old-node",
     "cluster/full-upgrade",
     "cluster/identity-rotation",
     "cluster/identity-storm",
@@ -56,7 +53,6 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "cluster/ipvs-features",
     "cluster/lan-networks",
     "cluster/leader-loss",
-    "cluster/limited-certificate-upgrade",
     "cluster/manager-life",
     "cluster/names-restart",
     "cluster/native-firewall",
@@ -66,18 +62,15 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "cluster/network-recipes",
     "cluster/left-volumes",
     "cluster/network-software",
-    "cluster/older-upgrade-under-load",
     "cluster/operations",
     "cluster/orchestration-failures",
     "cluster/orchestration-thousand",
     "cluster/primaries",
-    "cluster/primaries-old-node",
     "cluster/redis-hand-over",
     "cluster/redis-partitions",
     "cluster/retire",
     "cluster/retire-restore",
     "cluster/service-updates",
-    "cluster/rejected-root",
     "cluster/sidecar-move",
     "cluster/slow-init",
     "cluster/standalone-containers",
@@ -118,7 +111,6 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "up/habits-engine",
     "up/twins",
     "up/as-before",
-    "up/earlier-clients-released",
     "up/host-engine",
     "up/prune-engine",
     "up/device-engine",
@@ -127,12 +119,10 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "up/neighbours",
     "up/node-cluster",
     "up/node-unit",
-    "up/older-cluster",
     "up/rabbitmq",
     "up/run-engine",
     "up/health-and-exits",
     "up/stop-engine",
-    "up/team-earlier",
     "up/workflows",
   ],
   /** `npm run replication`: replicated databases under random operations and power losses. */
@@ -187,48 +177,24 @@ export const NEED_SHARED: Readonly<Record<string, readonly string[]>> = {
   released: ["daemon/released-images"],
 };
 
-/** The files that build an earlier release from the repository's history, by its commit. A shallow clone lacks it. */
-export const NEED_COMMIT: Readonly<Record<string, readonly string[]>> = {
-  ae3b577: ["systems/rolling-upgrade", "systems/upgrade"],
-  b1ce8b26: ["cluster/volume-upgrade", "deployments/*-upgrade"],
-  "87e7ad40": [
-    "agent/volumes/transfer-upgrade",
-    "cluster/limited-certificate-upgrade",
-    "cluster/names-restart",
-    "cluster/older-upgrade-under-load",
-    "https/access-faults",
-    "monitoring/upgrade",
-    "packaging/system-updates",
-    "packaging/upgrade",
-  ],
-  "2b5ef5b7": [
-    "agent/ingress/released-proxy",
-    "cluster/commands-old-node",
-    "cluster/full-upgrade",
-    "cluster/primaries-old-node",
-    "packaging/upgrade",
-    "simulation-deployments/many-seeds",
-    "simulation-deployments/real/cluster",
-  ],
-  "9a3bfbf0": ["cluster/full-upgrade", "up/older-cluster"],
-  "088627d5": [
-    "agent/mesh/older-mesh",
-    "cluster/older-upgrade-under-load",
-    "simulation-deployments/projects/many-seeds",
-    "up/earlier-clients-released",
-    "up/host-engine",
-    "up/neighbours",
-    "up/older-cluster",
-  ],
-  "8e0b8e6f": [
-    "agent/mesh/released-mesh",
-    "cluster/upgrade-under-load",
-    "backups/single-files",
-    "cluster/rejected-root",
-    "up/earlier-clients-released",
-    "up/team-earlier",
-  ],
-};
+/** The commit of the previous release, which is the only old one that tests build. A shallow clone lacks it. */
+export const PREVIOUS_COMMIT = "6121a6a1a";
+
+/** The files that build the previous release from the repository's history. */
+export const NEED_COMMIT: readonly string[] = [
+  "agent/mesh/released-mesh",
+  "agent/volumes/transfer-upgrade",
+  "cluster/full-upgrade",
+  "cluster/names-restart",
+  "cluster/upgrade-under-load",
+  "cluster/volume-upgrade",
+  "deployments/*-upgrade",
+  "https/access-faults",
+  "packaging/system-updates",
+  "packaging/upgrade",
+  "systems/rolling-upgrade",
+  "systems/upgrade",
+];
 
 /** What takes longest begins first: begun last, it would run alone while the other cores have nothing to do. */
 export const FIRST: readonly string[] = [

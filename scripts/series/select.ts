@@ -2,7 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { existsSync, readdirSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { DEEPER, NAMED, NEED_COMMIT, NEED_SHARED, type Series } from "./list.js";
+import { DEEPER, NAMED, NEED_COMMIT, NEED_SHARED, PREVIOUS_COMMIT, type Series } from "./list.js";
 
 const PROJECT = resolve(import.meta.dirname, "../../..");
 
@@ -64,7 +64,7 @@ export function select(series: Series, project: string = PROJECT): Selection {
     });
   const leftOut = [
     ...lacking(NEED_SHARED, hasFolder, (folder) => `../shared/${folder} is absent`),
-    ...lacking(NEED_COMMIT, hasCommit, (commit) => `this clone lacks the commit ${commit}`),
+    ...lacking({ [PREVIOUS_COMMIT]: NEED_COMMIT }, hasCommit, (commit) => `this clone lacks the commit ${commit}`),
   ];
   return { names: all.filter((name) => !leftOut.some(({ names }) => names.includes(name))), leftOut };
 }

@@ -11,7 +11,6 @@ import { makeImage } from "../../scripts/fabric/image.js";
 import { BUILD } from "../../scripts/fabric/programs.js";
 import { oneLine } from "../../src/model/text/message-parts.js";
 import { directoryVolumeName } from "../../src/model/volumes/volume-directories.js";
-import { releasedBuild } from "../cluster/released-build.js";
 import { running, STEADY_LEADER, withCluster } from "../cluster/with-cluster.js";
 import { DockerCliUser } from "../engine-api/docker-cli-user.js";
 
@@ -105,7 +104,6 @@ services:
 `;
 
 test.serial("a project's database is backed up on a schedule with its log, and follows a restore", async (t) => {
-  const released = releasedBuild("8e0b8e6f");
   await withCluster(t, "sp", SETTING, async (cluster) => {
     const { tsctl, pathOf, disk, shell, sql } = await prepare(t, cluster);
     const name = directoryVolumeName(join(disk, "shop/app.db"));
@@ -114,20 +112,16 @@ test.serial("a project's database is backed up on a schedule with its log, and f
     mkdirSync(pathOf("disk-host1/shop"));
     writeFileSync(pathOf("disk-host1/shop/compose.yaml"), PROJECT);
     execFileSync("sqlite3", [pathOf("disk-host1/shop/app.db"), "PRAGMA journal_mode=WAL; CREATE TABLE rows (n)"]);
-    const up = (build: string) =>
+    const up = () =>
       cluster.run("host1", [
         ...["sh", "-c", 'cd "$0" && "$@" 2>&1', join(disk, "shop")],
-        ...[process.execPath, join(build, "src/cli/main.js"), "-s", cluster.socket, "up"],
+        ...[process.execPath, join(BUILD, "src/cli/main.js"), "-s", cluster.socket, "up"],
       ]);
-    const constraints = async () => (await tsctl("service inspect shop_app")).includes("node.id");
 
-    t.log(up(released));
+    t.log(up());
     const first = taskOf();
-    t.true(await constraints());
-    await sql("shop_app", "CREATE TABLE other (n); PRAGMA wal_checkpoint");
-    t.log(up(BUILD));
-    t.deepEqual([taskOf()?.id, await constraints()], [first!.id, false]);
-    t.regex(up(BUILD), /nothing to change/);
+    t.notRegex(await tsctl("service inspect shop_app"), /node\.id/);
+    t.regex(up(), /nothing to change/);
     t.regex((await cluster.outcomeMeanwhile(["why"])).stdout, new RegExp(`has\\s+no\\s+backup:\\s+${name}`));
 
     await sql("shop_app", "INSERT INTO rows VALUES (1)");
@@ -151,10 +145,10 @@ test.serial("a project's database is backed up on a schedule with its log, and f
     await cluster.until("it runs on host2", () => taskOf()?.node === "host2");
     t.is(await sql("shop_app", `${ROWS}; PRAGMA integrity_check`), "1,2 ok");
     const moved = taskOf();
-    t.regex(up(BUILD), /nothing to change/);
+    t.regex(up(), /nothing to change/);
     t.is(taskOf()?.id, moved!.id);
     await tsctl("down -p shop");
-    t.log(up(BUILD));
+    t.log(up());
     t.is(await sql("shop_app", ROWS), "1,2");
   });
 });

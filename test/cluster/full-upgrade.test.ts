@@ -1,5 +1,5 @@
 /**
- * Upgrades clusters of 0.3.0 and 0.4.0 that use all features of 0.3.0, host by host and under load, while clients try
+ * Upgrades a cluster of the previous release that uses many features, host by host and under load, while clients try
  * what they may and what they may not.
  */
 import { readFileSync } from "node:fs";
@@ -19,10 +19,6 @@ import { certificateProbes, networkProbes, type Probe, portProbes, routeProbes }
 import { releasedBuild } from "./released-build.js";
 import { running, STEADY_LEADER, tasks } from "./with-cluster.js";
 
-const RELEASES = [
-  { commit: "2b5ef5b7", hasIpv6Egress: false },
-  { commit: "9a3bfbf0", hasIpv6Egress: true },
-] as const;
 const SERVICES = ["shop", "login", "site_web", "site_app", "site_db", "site_other"];
 const PROBES_AT_ONCE = 12;
 const LIMIT_MS = 300_000;
@@ -117,15 +113,9 @@ async function checkFeatures(t: ExecutionContext, old: OldCluster, oldBackup: st
   t.deepEqual(lines("log"), ["step", "step"]);
 }
 
-for (const release of RELEASES) {
-  test.serial(`an upgrade from ${release.commit} with all features restarts no task, and admits nobody new`, (t) =>
-    upgradeFrom(t, release),
-  );
-}
-
-async function upgradeFrom(t: ExecutionContext, release: (typeof RELEASES)[number]): Promise<void> {
+test("an upgrade with many features restarts no task, and admits nobody new", async (t) => {
   t.timeout(2_400_000);
-  const build = releasedBuild(release.commit);
+  const build = releasedBuild();
   const bed = await HttpsBed.start({
     tag: `fu${process.pid % 10_000}`,
     hosts: HOSTS,
@@ -139,7 +129,7 @@ async function upgradeFrom(t: ExecutionContext, release: (typeof RELEASES)[numbe
     if (!t.passed) t.log(cluster.logs());
     await bed.remove();
   });
-  const old = new OldCluster(bed, build, release.hasIpv6Egress);
+  const old = new OldCluster(bed, build);
   for (const name of [...HOSTS, OFFICE, STRANGER]) {
     cluster.run(name, ["ip", "address", "add", `${address6(cluster.host(name))}/64`, "dev", "eth0", "nodad"]);
   }
@@ -206,4 +196,4 @@ async function upgradeFrom(t: ExecutionContext, release: (typeof RELEASES)[numbe
     messages.flatMap(({ problems }) => problems).filter(({ severity }) => severity === "error"),
     [],
   );
-}
+});

@@ -101,8 +101,8 @@ kernelTest.serial("no look-up fails while the only manager's node or a worker re
   }),
 );
 
-kernelTest.serial("names resolve after an upgrade from a release, and after a downgrade to it", { needs }, (t) => {
-  const build = releasedBuild("87e7ad40");
+kernelTest.serial("names resolve after an upgrade, and after the way back", { needs }, (t) => {
+  const build = releasedBuild();
   return withCluster(t, "nd", { hosts: ["host1"], build }, async (cluster) => {
     await deploy(cluster);
     const inside = inTask(cluster, "host1");
@@ -113,7 +113,7 @@ kernelTest.serial("names resolve after an upgrade from a release, and after a do
     await cluster.until("a keeper runs", () => keepersOf(nodeId).length === 1);
     await cluster.install("host1", build);
     t.is(await untilResolved(cluster, inside, "on-host1"), address);
-    t.deepEqual(keepersOf(nodeId), []);
+    await cluster.until("one keeper is left", () => keepersOf(nodeId).length === 1);
     t.notRegex(cluster.logs(), /EADDRINUSE/);
   });
 });

@@ -3,8 +3,8 @@ import test from "ava";
 import { upgradeUnderLoad } from "./upgrade-under-load.js";
 import { deployProject } from "./upgraded-project.js";
 
-test("an upgrade from 8e0b8e6f restarts no task and fails no request", (t) =>
-  upgradeUnderLoad(t, "8e0b8e6f", {
+test("an upgrade from the previous release restarts no task and fails no request", (t) =>
+  upgradeUnderLoad(t, {
     reloads: 0,
     signal: "SIGUSR2",
     prepare: (site) => deployProject(t, site),

@@ -38,13 +38,9 @@ interface Upgrade {
   prepare?(site: Site): Promise<() => Promise<void>>;
 }
 
-export async function upgradeUnderLoad(
-  t: ExecutionContext,
-  commit: string,
-  { reloads, signal, prepare }: Upgrade,
-): Promise<void> {
+export async function upgradeUnderLoad(t: ExecutionContext, { reloads, signal, prepare }: Upgrade): Promise<void> {
   t.timeout(1_200_000);
-  const build = releasedBuild(commit);
+  const build = releasedBuild();
   const bed = await HttpsBed.start({
     tag: `ul${process.pid % 10_000}`,
     hosts: HOSTS,

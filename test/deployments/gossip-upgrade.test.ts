@@ -1,4 +1,4 @@
-/** Tests a cluster of the release b1ce8b26, which neither probes nor gossips, while its nodes are upgraded. */
+/** Tests the probes and the gossip of a cluster of the previous release, while its nodes are upgraded. */
 import test from "ava";
 import { VXLAN_PORT } from "../../scripts/fabric/host-fabric.js";
 import { releasedBuild } from "../cluster/released-build.js";
@@ -10,17 +10,17 @@ const H2 = "host2";
 const H3 = "host3";
 const ALL = [H1, H2, H3];
 
-test("new nodes probe old ones, under an old manager too, and the upgrade restarts no task", async (t) => {
+test("nodes of both releases avoid one that they cannot reach, and the upgrade restarts no task", async (t) => {
   await withCluster(t, "gv", { hosts: ALL, clients: ["client"], build: releasedBuild() }, async (cluster) => {
     cluster.control(["network", "create", "shop"]);
     const rotation = new Rotation(cluster);
     const taskIds = () => running(cluster, "web").map(({ id }) => id);
     const before = taskIds();
-    for (const upgraded of [[H2], [H2, H1]]) {
-      await cluster.install(upgraded.at(-1)!);
+    for (const host of [H2, H1]) {
+      await cluster.install(host);
       await rotation.until(ALL, ALL);
       const open = cluster.block(H3, { port: VXLAN_PORT });
-      await rotation.until(upgraded, [H1, H2]);
+      await rotation.until([H1, H2], [H1, H2]);
       open();
     }
     await cluster.install(H3);

@@ -1,4 +1,4 @@
-/** Standalone containers of the last release go through an upgrade of their node, and then through its departure from the cluster. */
+/** Standalone containers of the previous release go through an upgrade of their node, and then through its departure from the cluster. */
 import { execFileSync, spawnSync } from "node:child_process";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";

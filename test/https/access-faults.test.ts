@@ -1,5 +1,5 @@
 /**
- * Counts the requests that pass a protected route without credentials while something is missing, and beside nodes of the release 87e7ad40. The
+ * Counts the requests that pass a protected route without credentials while something is missing, and beside nodes of the previous release. The
  * cluster begins with that release, so its HAProxy is one that an upgrade has only reloaded. Needs root.
  */
 import { writeFileSync } from "node:fs";
@@ -9,7 +9,7 @@ import { HASHES, PASSWORD } from "../agent/ingress/haproxy/access.js";
 import { releasedBuild } from "../cluster/released-build.js";
 import { useHttpsBed } from "./use-bed.js";
 
-const RELEASE = releasedBuild("87e7ad40");
+const RELEASE = releasedBuild();
 const MANAGER = "host1";
 const WORKER = "host2";
 const APP = "app.example.test";
@@ -87,35 +87,30 @@ function protect(settings: Readonly<Record<string, string>>): Promise<string> {
 const ADMIN = `https://${APP}/admin`;
 const ADMIN_URLS = SPELLINGS.map((path) => `https://${APP}${path}`);
 
-test.serial(
-  "a HAProxy that the release has started checks passwords, and the release's proxy lets nothing pass",
-  async (t) => {
-    const { cluster } = bed();
-    await bed().tsctl("update", "--dispatcher-heartbeat", "60s");
-    await bed().enable();
-    await Promise.all([bed().point(APP), bed().point(OPEN)]);
-    await Promise.all([
-      bed().createService("app", { host: APP }, ON_MANAGER),
-      bed().createService("open", { host: OPEN }, ON_MANAGER),
-    ]);
-    await Promise.all([bed().untilServed(APP), bed().untilServed(OPEN)]);
-    const haproxy = () => bed().run(MANAGER, ["cat", `/run/tswarm/${cluster.nodeId(MANAGER).slice(0, 8)}/proxy/pid`]);
-    const before = await haproxy();
-    t.regex(before.stdout, /^\d+ /);
+test.serial("a HAProxy that the release has started checks passwords, and so does the release's proxy", async (t) => {
+  const { cluster } = bed();
+  await bed().tsctl("update", "--dispatcher-heartbeat", "60s");
+  await bed().enable();
+  await Promise.all([bed().point(APP), bed().point(OPEN)]);
+  await Promise.all([
+    bed().createService("app", { host: APP }, ON_MANAGER),
+    bed().createService("open", { host: OPEN }, ON_MANAGER),
+  ]);
+  await Promise.all([bed().untilServed(APP), bed().untilServed(OPEN)]);
+  const haproxy = () => bed().run(MANAGER, ["cat", `/run/tswarm/${cluster.nodeId(MANAGER).slice(0, 8)}/proxy/pid`]);
+  const before = await haproxy();
+  t.regex(before.stdout, /^\d+ /);
 
-    await cluster.install(MANAGER);
-    await cluster.untilLeader();
-    await createSecret("users");
-    await cluster.until("the manager is known to be upgraded", () =>
-      protect({ "basic-auth": "secret:users" }).then(Boolean, () => false),
-    );
-    await untilStatus(MANAGER, ADMIN, 401);
-    await untilStatus(WORKER, ADMIN, 503);
-    t.is(await passedDuring(ADMIN_URLS, () => untilStatus(MANAGER, ADMIN, 200, ...ANN)), 0);
-    t.deepEqual(await haproxy(), before);
-    await bed().untilServed(OPEN);
-  },
-);
+  await cluster.install(MANAGER);
+  await cluster.untilLeader();
+  await createSecret("users");
+  await protect({ "basic-auth": "secret:users" });
+  await untilStatus(MANAGER, ADMIN, 401);
+  await untilStatus(WORKER, ADMIN, 401);
+  t.is(await passedDuring(ADMIN_URLS, () => untilStatus(MANAGER, ADMIN, 200, ...ANN)), 0);
+  t.deepEqual(await haproxy(), before);
+  await bed().untilServed(OPEN);
+});
 
 test.serial("nothing passes with a missing secret or policy", async (t) => {
   const rollBackWithout = async (...removal: readonly string[]) => {
@@ -181,11 +176,12 @@ test.serial("the default policy holds on a proxy of the release, and under its l
   await bed().tsctl("ingress", "policy", "set", "default", "basic-auth=secret:users");
   const passed = await passedDuring([url], async () => {
     await cluster.install(WORKER, RELEASE);
-    await untilStatus(WORKER, url, 503, ...ANN);
+    await untilStatus(WORKER, url, 200, ...ANN);
     await cluster.install(WORKER);
     await untilStatus(WORKER, url, 200, ...ANN);
     await cluster.install(MANAGER, RELEASE);
-    for (const node of bed().nodes) await untilStatus(node, url, 0);
+    await cluster.untilLeader();
+    for (const node of bed().nodes) await untilStatus(node, url, 200, ...ANN);
     await cluster.install(MANAGER);
     for (const node of bed().nodes) await untilStatus(node, url, 200, ...ANN);
   });

@@ -142,7 +142,7 @@ test.serial("a task whose unit is restarted fails, and only the cluster starts a
 
 test.serial("an upgrade protects the units of an earlier release, and ends what they have suffered", async (t) => {
   t.timeout(1_200_000);
-  const released = releasedPackage("87e7ad40");
+  const released = releasedPackage();
   const bed = await SystemdBed.boot(t);
   await bed.run(`dpkg --install ${released}`);
   await startTasks(bed);

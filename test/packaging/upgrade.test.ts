@@ -26,8 +26,8 @@ const work = mkdtempSync(join(tmpdir(), "tswarm-upgrade-"));
 const packages = { old: "", last: "", new: "" };
 test.before((t) => {
   t.timeout(1_200_000);
-  packages.old = releasedPackage("87e7ad40");
-  packages.last = releasedPackage("2b5ef5b7");
+  packages.old = releasedPackage();
+  packages.last = releasedPackage();
   packages.new = buildPackage({ work: join(work, "between"), output: work, revision: "1", compression: "none" });
 });
 test.after.always(() => rmSync(work, { recursive: true, force: true }));

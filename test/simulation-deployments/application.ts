@@ -5,7 +5,8 @@ import { join } from "node:path";
 import type { TaskSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { containerOf } from "../../src/model/workload.js";
 
-export type Client = "tsctl" | "docker" | "0.3.0";
+/** "self-deploying" is a tsctl that writes the services by itself, as it must under a leader that runs Docker. */
+export type Client = "tsctl" | "docker" | "self-deploying";
 export type Role = "web" | "admin" | "db" | "vpn" | "sidecar";
 
 /**

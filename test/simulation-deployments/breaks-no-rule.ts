@@ -1,11 +1,10 @@
 /** The test of one story. When it fails, it prints the shrunk story and its events. */
 import type { ExecutionContext } from "ava";
 import { type AnyStory, shrinkStory, simulate, type Verdict } from "./simulate.js";
-import type { SiteOptions } from "./simulated-site.js";
 import type { Story } from "./story.js";
 
-export function breaksNoRule(t: ExecutionContext, story: Story, options?: SiteOptions): Promise<void> {
-  return playsWell(t, story, (one) => simulate(one, options));
+export function breaksNoRule(t: ExecutionContext, story: Story): Promise<void> {
+  return playsWell(t, story, simulate);
 }
 
 export async function playsWell<Told extends AnyStory>(

@@ -12,8 +12,8 @@ const VERSION = 50;
 
 type Send = (route: string, id?: string, body?: unknown, query?: Record<string, string>) => Promise<JsonObject>;
 
-/** Removes the key that docker and 0.3.0 ignore. */
-export function withoutSidecars(file: Buffer): Buffer {
+/** Removes the key that docker ignores. */
+function withoutSidecars(file: Buffer): Buffer {
   return Buffer.from(file.toString().replace(',"network_mode":"service:vpn"', ""));
 }
 

@@ -23,7 +23,7 @@ story(
   "a route that is closed for lack of its passwords does not open in silence",
   { adminName: "admin", password: "p0" },
   edit({ password: "" }),
-  { ...DEPLOY, client: "0.3.0" },
+  { ...DEPLOY, client: "self-deploying" },
   { kind: "service rollback", role: "admin" },
 );
 for (const [what, step] of Object.entries({ "an automatic rollback": DEPLOY, "an undo": OR_UNDO })) {
@@ -57,7 +57,7 @@ story(
   { adminName: "admin", password: "p0" },
   { kind: "service rm", role: "admin" },
   edit({ password: "p1", web: "v1-broken" }),
-  { ...OR_UNDO, client: "0.3.0" },
+  { ...OR_UNDO, client: "self-deploying" },
   { kind: "stack rollback" },
   edit({ web: "v2" }),
   DEPLOY,

@@ -41,8 +41,6 @@ export interface LeaderOptions {
 
 export interface Caller {
   readonly nodeId?: string;
-  /** The fields of requests that an older client does not send. */
-  readonly unknownFields?: Readonly<Record<string, undefined>>;
 }
 
 type Failure = { readonly code: number; readonly details: string };
@@ -133,7 +131,7 @@ export class Leader implements Proposer {
   }
 
   /** Yields the responses to a call. @throws StatusError */
-  async *answer(path: string, bytes: Buffer, { nodeId: peer = "", unknownFields }: Caller): AsyncGenerator<Buffer> {
+  async *answer(path: string, bytes: Buffer, { nodeId: peer = "" }: Caller): AsyncGenerator<Buffer> {
     const [method, handler] = this.#methods.get(path) ?? [];
     if (!method || !handler) throw new StatusError(status.UNIMPLEMENTED, `unknown method ${path}`);
     const queue: (Buffer | Failure | "end")[] = [];
@@ -143,7 +141,7 @@ export class Leader implements Proposer {
       return true;
     };
     const call = Object.assign(new EventEmitter().on("error", push), {
-      request: { ...(method.requestDeserialize(bytes) as object), ...unknownFields },
+      request: method.requestDeserialize(bytes),
       metadata: new Metadata(),
       write: (response: unknown) => push(method.responseSerialize(response)),
       end: () => push("end"),

@@ -90,7 +90,7 @@ export class Player {
       case "deploy": {
         const { client, flags } = step;
         const file = writeCompose(this.#app, client, site, `compose-${++this.#files}.yaml`);
-        const own = { tsctl: [...WAITING, APPLY_FLAG], "0.3.0": WAITING, docker: [] }[client];
+        const own = { tsctl: [...WAITING, APPLY_FLAG], "self-deploying": WAITING, docker: [] }[client];
         return this.#run(step, client, [
           "stack",
           "deploy",

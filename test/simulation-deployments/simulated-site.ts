@@ -1,10 +1,8 @@
 /** A cluster of a real leader and fake hosts, in virtual time. */
-import { readFileSync, writeFileSync } from "node:fs";
 import { NodeRole, TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { LocalManagerService, ManagerStatusResponse } from "../../src/api/generated/tswarm/v1/manager.js";
 import { VolumeNeedsService } from "../../src/api/generated/tswarm/v1/volume_needs.js";
 import { openConnection } from "../../src/client/open-connection.js";
-import { BUILD } from "../../src/host/installation.js";
 import type { Log } from "../../src/log/log.js";
 import { NODE_SERVICES } from "../../src/manager/access/node-calls.js";
 import type { Features, LeaderContext } from "../../src/manager/feature.js";
@@ -19,7 +17,7 @@ import type { Store } from "../../src/store/store.js";
 import { admit } from "../manager/admitted-nodes.js";
 import { SeededRandom } from "../simulation/random.js";
 import { type Client, passwordLine } from "./application.js";
-import { runDocker, withoutSidecars } from "./docker-client.js";
+import { runDocker } from "./docker-client.js";
 import { Host } from "./host.js";
 import { hostCalls } from "./host-calls.js";
 import { inspectorOf } from "./inspector.js";
@@ -27,30 +25,28 @@ import { type Caller, Leader } from "./leader.js";
 import { storyPrograms } from "./programs.js";
 import type { Command, Inspector, Observer, Site } from "./site.js";
 import { HOSTS } from "./story.js";
-import { loadTsctl, type Tsctl, WIRES } from "./tsctl-client.js";
+import { loadTsctl, WIRES } from "./tsctl-client.js";
 
 export interface SiteOptions {
   readonly features?: Features;
-  /** The real tsctl 0.3.0. Without it, the present one stands in, without the keys and the calls that 0.3.0 lacks. */
-  readonly released?: Tsctl | undefined;
 }
 
 /** Where a command is typed. */
 interface Shell {
   readonly isRemote?: boolean;
-  readonly program?: Tsctl | undefined;
 }
 
 interface Peer extends Caller {
-  readonly isOld?: boolean;
+  readonly isSelfDeploying?: boolean;
   /** Whether it is on another machine than the manager. */
   readonly isRemote?: boolean;
   isKilled?: boolean;
 }
 
-const tsctl = await loadTsctl(BUILD);
+const tsctl = await loadTsctl();
 const NODE_METHODS = new Map(NODE_SERVICES.flatMap(Object.values).map((method) => [method.path, method]));
-const NEW_CALLS = /^\/tswarm\.v1\.(Deployments|Releases)\//;
+/** A leader that runs Docker does not know these. */
+const DEPLOYMENT_CALLS = /^\/tswarm\.v1\.(Deployments|Releases)\//;
 /** How long a change of leader waits for its writes. */
 const WRITES_MS = 5000;
 
@@ -150,11 +146,8 @@ export class SimulatedSite implements Site {
     return { services: this.state.all("service"), tasks: this.state.all("task") };
   }
 
-  run(client: Client, words: readonly string[], { isRemote = false, program = tsctl }: Shell = {}): Command {
-    const released = client === "0.3.0" ? this.options.released : undefined;
-    const isOld = client === "0.3.0" && !released;
-    const caller: Peer = isOld ? { isOld, unknownFields: { writer: undefined } } : { isRemote };
-    if (caller.isOld) writeFileSync(words.at(-2)!, withoutSidecars(readFileSync(words.at(-2)!)));
+  run(client: Client, words: readonly string[], { isRemote = false }: Shell = {}): Command {
+    const caller: Peer = { isRemote, isSelfDeploying: client === "self-deploying" };
     let output = "";
     const print = (text: string): void => {
       output += text;
@@ -169,7 +162,7 @@ export class SimulatedSite implements Site {
       const ended =
         client === "docker"
           ? runDocker(this.connect(caller), words, print)
-          : (released ?? program)(this.#listen(caller), words, print, interrupts);
+          : tsctl(this.#listen(caller), words, print, interrupts);
       ended.then(resolve, reject);
     });
     const interrupt = (): void => {
@@ -231,7 +224,7 @@ export class SimulatedSite implements Site {
   async *#answer(caller: Peer, path: string, requests: readonly Buffer[]): AsyncGenerator<Buffer> {
     const request = requests[0]!;
     if (caller.isKilled) await new Promise(() => {});
-    if (caller.isOld && NEW_CALLS.test(path)) throw unimplemented("unknown service");
+    if (caller.isSelfDeploying && DEPLOYMENT_CALLS.test(path)) throw unimplemented("unknown service");
     await this.#pause(8);
     while (!this.#leader) await this.#pause(500);
     const method = NODE_METHODS.get(path);

@@ -70,9 +70,9 @@ function erringRelease(random: SeededRandom): readonly Step[] {
   ];
 }
 
-/** The programs on a real cluster cannot answer 500, so these versions become good ones. */
-export function withoutErrors(story: Story): Story {
-  return JSON.parse(JSON.stringify(story).replaceAll("-erring", ""));
+/** The programs on a real cluster cannot answer 500, so these versions become good ones. Its leader takes every deployment of tsctl. */
+export function forRealCluster(story: Story): Story {
+  return JSON.parse(JSON.stringify(story).replaceAll("-erring", "").replaceAll("self-deploying", "tsctl"));
 }
 
 function version(random: SeededRandom, number: number): string {
@@ -103,7 +103,7 @@ function edit(random: SeededRandom, number: number): Partial<Application> {
 }
 
 function operation(random: SeededRandom, number: number): Operation {
-  const client = random.pick<Client>(["tsctl", "tsctl", "docker", "0.3.0"]);
+  const client = random.pick<Client>(["tsctl", "tsctl", "docker", "self-deploying"]);
   const flags = [
     ...(random.chance(0.75) ? ["--prune"] : []),
     ...(client === "docker" ? ["--detach"] : random.pick([[], [], ["--detach"], UNDO, UNDO])),

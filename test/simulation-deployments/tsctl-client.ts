@@ -1,8 +1,8 @@
-/** Runs the real tsctl of a build in this process. Only the channel below its connection is replaced. */
-import { existsSync } from "node:fs";
+/** Runs the real tsctl in this process. Only the channel below its connection is replaced. */
 import { join } from "node:path";
 import type { Terminal } from "../../src/cli/terminal.js";
 import type { Channel, Exchange } from "../../src/client/rpc/channel.js";
+import { BUILD } from "../../src/host/installation.js";
 import { StatusError, unavailable } from "../../src/rpc/status-error.js";
 
 /** Yields the responses to a call. @throws StatusError */
@@ -19,16 +19,17 @@ export type Tsctl = (
 export const WIRES = new Map<string, Wire>();
 
 /** Reading a module during a story would take real time. */
-const LAZY_MODULES = ["cli/program", "cli/service/find-image"];
-/** Releases before 0.7.0 lack these. */
-const NEWER_LAZY_MODULES = ["cli/mistake-advice", "cli/several-reasons"];
+const LAZY_MODULES = [
+  "cli/program",
+  "cli/service/find-image",
+  "cli/mistake-advice",
+  "cli/several-reasons",
+  "operations/image/declared-volumes",
+];
 
-export async function loadTsctl(build: string): Promise<Tsctl> {
-  const load = (name: string) => import(join(build, "src", `${name}.js`));
-  // Releases before 0.6.0 have no layer "operations".
-  const layer = existsSync(join(build, "src/operations")) ? "operations" : "client";
-  for (const name of [...LAZY_MODULES, `${layer}/image/declared-volumes`]) await load(name);
-  for (const name of NEWER_LAZY_MODULES) if (existsSync(join(build, "src", `${name}.js`))) await load(name);
+export async function loadTsctl(): Promise<Tsctl> {
+  const load = (name: string) => import(join(BUILD, "src", `${name}.js`));
+  for (const name of LAZY_MODULES) await load(name);
   const { runCommandLine } = await load("cli/command-line");
   const { CallFailure } = await load("client/rpc/errors");
   async function* answers(where: string, path: string, requests: readonly Uint8Array[]): AsyncGenerator<Buffer> {

@@ -1,4 +1,4 @@
-/** Tests upgrading three managers from the released version one at a time, while a service receives requests. */
+/** Tests upgrading three managers from the previous release one at a time, while a service receives requests. */
 import { execFile, execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -6,14 +6,15 @@ import test from "ava";
 import { inNamespaceCommand } from "../../scripts/fabric/host-fabric.js";
 import { until } from "../../scripts/fabric/poll.js";
 import { DAEMON } from "../../scripts/fabric/programs.js";
+import { PREVIOUS_RELEASE } from "../../src/model/nodes/levels.js";
 import { type DaemonHost, DaemonHosts } from "../daemon/daemon-host.js";
 import { temporaryDirectory } from "../temporary-directory.js";
-import { RELEASED, releasedPackage } from "./released.js";
+import { releasedPackage } from "./released.js";
 
 const run = promisify(execFile);
 const SERVER = 'require("http").createServer((q, r) => r.setHeader("connection", "close").end("hello")).listen(80)';
 
-test(`managers of ${RELEASED} are upgraded one after the other, and no request is lost`, async (t) => {
+test(`managers of ${PREVIOUS_RELEASE} are upgraded one after the other, and no request is lost`, async (t) => {
   t.timeout(600_000);
   const folder = temporaryDirectory(t);
   execFileSync("dpkg-deb", ["-x", releasedPackage(), folder]);

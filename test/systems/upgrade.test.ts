@@ -1,12 +1,12 @@
-/** Tests upgrading from the released package and downgrading again, while a service receives requests. */
+/** Tests upgrading from the previous release's package and downgrading again, while a service receives requests. */
 import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import test from "ava";
 import { buildPackage } from "../../scripts/package/build-package.js";
-import { PREDEFINED_LABEL } from "../../src/model/network/node-local-networks.js";
+import { PREVIOUS_RELEASE } from "../../src/model/nodes/levels.js";
 import { BED_ADDRESS, SystemdBed } from "../packaging/systemd-bed.js";
 import { temporaryDirectory } from "../temporary-directory.js";
-import { RELEASED, releasedPackage } from "./released.js";
+import { releasedPackage } from "./released.js";
 
 const SERVER = 'require("http").createServer((q, r) => r.end(String(process.pid))).listen(80)';
 /** A script that sends ten requests per second until told to stop, and logs whether each was answered. */
@@ -14,16 +14,16 @@ const CLIENT = `while [ ! -e /bed/enough ]; do
   curl --silent --fail --output /dev/null --max-time 5 http://${BED_ADDRESS}:8080 && echo ok || echo lost
   sleep 0.1
 done >/bed/requests`;
-/** Returns the objects that the user has created. Docker's predefined networks are left out, because a later version added them. */
+
+/** Returns the cluster's objects. */
 async function stateOf(bed: SystemdBed): Promise<{ count: number; objects: { labels: object }[] }> {
   const list = async (kind: string) =>
     JSON.parse(await bed.run(`tsctl ${kind} ls --format json`)) as readonly { readonly labels: object }[];
-  const networks = (await list("network")).filter(({ labels }) => !(PREDEFINED_LABEL in labels));
-  const objects = [...(await list("service")), ...networks, ...(await list("secret")), ...(await list("config"))];
+  const objects = (await Promise.all(["service", "network", "secret", "config"].map(list))).flat();
   return { count: objects.length, objects };
 }
 
-test(`from ${RELEASED} with a service running: nothing is lost, and there is a way back`, async (t) => {
+test(`from ${PREVIOUS_RELEASE} with a service running: nothing is lost, and there is a way back`, async (t) => {
   t.timeout(1_200_000);
   const work = temporaryDirectory(t);
   const bed = await SystemdBed.boot(t);
@@ -35,10 +35,8 @@ test(`from ${RELEASED} with a service running: nothing is lost, and there is a w
   const installOld = `dpkg --install --force-depends --force-downgrade /bed/${basename(old)}`;
   await bed.run(installOld);
   await bed.until("systemctl is-active tswarmd.service");
-  // The released version sometimes mistakes a starting manager for a failed one.
-  await bed.until(
-    `tsctl node ls | grep Ready || { tsctl init --advertise-addr ${BED_ADDRESS}; tsctl node ls | grep Ready; }`,
-  );
+  await bed.run(`tsctl init --advertise-addr ${BED_ADDRESS}`);
+  await bed.until("tsctl node ls | grep Ready");
   await bed.run(
     "tsctl network create shop; echo hidden | tsctl secret create word -; echo open | tsctl config create page -",
   );
@@ -72,8 +70,6 @@ test(`from ${RELEASED} with a service running: nothing is lost, and there is a w
   await bed.run(installOld);
   await isWell("after the way back");
 
-  // The released version has taken the predefined networks for overlays, and given them subnets.
   await bed.run(`dpkg --install /bed/${next}`);
   await isWell("after the second upgrade");
-  await bed.until("tsctl network ls --filter driver=host --quiet | grep .");
 });

@@ -4,9 +4,7 @@ import { dirname, join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { makeImage } from "../../scripts/fabric/image.js";
 import { BUILD } from "../../scripts/fabric/programs.js";
-import { oneLine } from "../../src/model/text/message-parts.js";
 import { execute } from "../cli/run.js";
-import { releasedBuild } from "../cluster/released-build.js";
 import { withCluster } from "../cluster/with-cluster.js";
 import { DockerCliUser } from "../engine-api/docker-cli-user.js";
 import { temporaryDirectory } from "../temporary-directory.js";
@@ -15,7 +13,6 @@ type Cluster = Parameters<Parameters<typeof withCluster>[3]>[0];
 
 const IMAGE = "127.0.0.1:1/idle:1";
 const IDLE = { image: IMAGE, command: "sleep 1000000", stop_signal: "SIGKILL" };
-const HUB = { ...IDLE, volumes: ["/var/run/docker.sock:/var/run/docker.sock"] };
 const HOSTS = { hosts: ["host1", "host2"], engines: {}, timeoutMs: 600_000 };
 
 function projectOf(t: ExecutionContext, cluster: Cluster, name: string) {
@@ -78,27 +75,5 @@ test.serial("after a takeover, services stay with their host, and containers can
     t.regex(await shop.up("--strict"), /nothing to change/);
     t.is(shop.tasks(), tasks);
     await compose.docker("compose down");
-  }),
-);
-
-test.serial("a network becomes attachable once the manager is upgraded, also for an older node", (t) =>
-  withCluster(t, "ua", { ...HOSTS, build: releasedBuild("088627d5") }, async (cluster) => {
-    await cluster.engines.load(makeImage({ tags: [IMAGE] }));
-    const lab = projectOf(t, cluster, "lab");
-    const everywhere = { deploy: { mode: "global" } };
-    lab.write({ services: { hub: { ...IDLE, ...everywhere } } });
-    await lab.up();
-    lab.write({ services: { hub: { ...IDLE, ...everywhere } }, networks: { default: { attachable: true } } });
-    t.regex(oneLine(await lab.up()), /warning: network lab_default is not changed: .* once all managers are upgraded/);
-    lab.write({ services: { hub: { ...HUB, ...everywhere } } });
-    t.regex(await lab.up(), /warning: containers that hub starts cannot join lab_default/);
-
-    await cluster.install("host1");
-    await cluster.untilReady();
-    const tasks = lab.tasks();
-    t.regex(await lab.up(), /network lab_default updated/);
-    await callHub(t, cluster, "host2", "lab_default");
-    t.regex(await lab.up(), /nothing to change/);
-    t.is(lab.tasks(), tasks);
   }),
 );

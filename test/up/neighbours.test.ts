@@ -1,15 +1,10 @@
 /** What tools on Docker's socket and the real `docker compose` see of a project's tasks, on two nodes. */
-
-import { execFile } from "node:child_process";
-import { chownSync, mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { promisify } from "node:util";
 import test from "ava";
 import { makeImage } from "../../scripts/fabric/image.js";
 import { BUILD } from "../../scripts/fabric/programs.js";
-import { oneLine } from "../../src/model/text/message-parts.js";
-import { execute, expectStatus } from "../cli/run.js";
-import { releasedBuild } from "../cluster/released-build.js";
+import { expectStatus } from "../cli/run.js";
 import { sharedCluster } from "../cluster/shared-cluster.js";
 import { DockerCliUser } from "../engine-api/docker-cli-user.js";
 import { temporaryDirectory } from "../temporary-directory.js";
@@ -77,38 +72,5 @@ test.serial("a project runs beside its watcher, which sees it as under Compose",
       await socket.docker(`compose -f ${file} down --remove-orphans`);
     t.is(await user.docker(members), ids);
     t.regex(await tsctl(`up -f ${file}`), /nothing to change/);
-  });
-});
-
-const OLD_FILE = `
-name: old
-x-idle: &idle { image: "${IMAGE}", command: sleep 1000000, stop_signal: SIGKILL }
-services:
-  watcher: { <<: *idle, volumes: ["/var/run/docker.sock:/var/run/docker.sock"], secrets: [key] }
-  web.v1: { <<: *idle, container_name: site, expose: [80], volumes: ["./key:/key:ro"], pull_policy: daily }
-  db: { <<: *idle, volumes: ["data:/data"], tmpfs: ["/tmp:size=1m"] }
-volumes: { data: }
-secrets: { key: { file: ./key } }
-`;
-
-test.serial("such a project of tsctl 0.5.0 gets a warning, and keeps its tasks", async (t) => {
-  const older = join(releasedBuild("088627d5"), "src/cli/tsctl.cjs");
-  await withCluster(t, async (cluster) => {
-    await cluster.engines.load(makeImage({ tags: [IMAGE] }));
-    const folder = temporaryDirectory(t);
-    writeFileSync(join(folder, "compose.yaml"), OLD_FILE);
-    writeFileSync(join(folder, "key"), "secret", { mode: 0o640 });
-    chownSync(join(folder, "key"), 70, 33);
-    const up = ["-s", cluster.socket, "-f", join(folder, "compose.yaml"), "up"];
-    await promisify(execFile)(process.execPath, ["--", older, ...up], { timeout: 300_000 });
-    const tasks = () => cluster.control(["stack", "ps", "-q", "old"]);
-    const before = tasks();
-    const { status, stdout, stderr } = await execute(up);
-    t.deepEqual([status, stdout], [0, "network old_default updated\n"], stderr);
-    t.regex(
-      oneLine(stderr),
-      /warning: watcher sees only its own node through Docker's socket.*to bring the project onto one node, run "tsctl down" and then "tsctl up"/,
-    );
-    t.is(tasks(), before);
   });
 });

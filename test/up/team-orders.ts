@@ -16,12 +16,7 @@ function filesOf(thing: Thing, value: string): Files {
   return thing === "key" ? { "key.txt": value } : { ".env": `PASSWORD=${value}` };
 }
 
-/** @param runEarlier runs tsctl 0.6.0, which then takes part */
-export async function playOrder(
-  t: ExecutionContext,
-  seed: number,
-  runEarlier?: (args: readonly string[]) => Promise<Outcome>,
-): Promise<void> {
+export async function playOrder(t: ExecutionContext, seed: number): Promise<void> {
   const random = seededBytes(seed);
   const pick = <Item>(items: readonly Item[]): Item => items[random(1)[0]! % items.length]!;
   const cluster = await startCluster(t);
@@ -31,7 +26,7 @@ export async function playOrder(
     values: { ...first },
     checkout: new Checkout(t, cluster, { ...filesOf("password", first.password), ...filesOf("key", first.key) }),
   });
-  const [alice, bob, stale, earlier] = [member("alice"), member("bob"), member("stale"), member("0.6.0")];
+  const [alice, bob, stale] = [member("alice"), member("bob"), member("stale")];
   type Member = typeof alice;
   const [clone, pipeline] = [new Checkout(t, cluster, {}), new Checkout(t, cluster, {})];
   await alice.checkout.up();
@@ -109,13 +104,7 @@ export async function playOrder(
       await judge("clone", clone.attempt(UP));
     });
   }
-  if (runEarlier) {
-    const deploy = () => judge(earlier.name, runEarlier(earlier.checkout.argsOf(UP)), true);
-    steps.push(deploy, () => rotate(earlier) && deploy());
-    // Only the manager sees this value.
-    rotate(earlier, "password");
-    t.is((await deploy()).status, 0);
-  } else await up(rotate(bob));
+  await up(rotate(bob));
   await up(stale);
   t.is(refusals, 1);
   for (let step = 0; step < STEPS; step++) await pick(steps)();

@@ -1,4 +1,4 @@
-/** A volume with a large file moves between this version and the last release without block runs. */
+/** A volume with a large file moves between this version and the previous release. */
 import { join } from "node:path";
 import test from "ava";
 import { releasedBuild } from "../../cluster/released-build.js";
@@ -7,9 +7,9 @@ import { BedMove, BedNode, describeTree, shell, workerIdentity } from "./transfe
 const WRITE = "head -c 9 /dev/urandom | dd of=large conv=notrunc status=none";
 
 for (const direction of ["from", "to"]) {
-  test.serial(`a volume moves ${direction} a node of the release`, async (t) => {
+  test.serial(`a volume moves ${direction} a node of the previous release`, async (t) => {
     t.timeout(900_000);
-    const bed = join(releasedBuild("87e7ad40"), "test/agent/volumes/transfer-bed.js");
+    const bed = join(releasedBuild(), "test/agent/volumes/transfer-bed.js");
     const released = new ((await import(bed)) as { BedNode: typeof BedNode }).BedNode(t);
     await released.restart({ identity: workerIdentity(released.id) });
     const current = new BedNode(t);
@@ -21,6 +21,5 @@ for (const direction of ["from", "to"]) {
       shell(move.data, WRITE);
     }
     t.deepEqual(describeTree(await move.complete()), describeTree(move.data));
-    if (direction === "to") t.regex(current.logged.at(-1)!, /are sent whole, .* upgrade the node$/);
   });
 }

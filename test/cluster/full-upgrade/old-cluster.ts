@@ -1,4 +1,4 @@
-/** Puts the features of the release 2b5ef5b7 to use, with that release's own tsctl. */
+/** Puts the features of the previous release to use, with that release's own tsctl. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { makeImage } from "../../../scripts/fabric/image.js";
@@ -78,8 +78,6 @@ export class OldCluster {
   constructor(
     readonly bed: HttpsBed,
     readonly build: string,
-    /** Whether the release gives a new cluster outbound IPv6. */
-    readonly hasIpv6Egress: boolean,
   ) {}
 
   /** Returns a path in the cluster's folder. */

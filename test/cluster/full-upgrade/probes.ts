@@ -131,7 +131,7 @@ export function networkProbes(old: OldCluster): readonly Probe[] {
     return [
       ...others.map(({ network, address }) => probe(address, 80, networks.includes(network))),
       probe(outside4, OUTSIDE_PORT, service !== "db"),
-      probe(outside6, OUTSIDE_PORT, old.hasIpv6Egress && service !== "db"),
+      probe(outside6, OUTSIDE_PORT, service !== "db"),
       probe(cluster.host("host2").address, 8080, service !== "db"),
       probe(cluster.host("host2").address, 8081, false),
     ];

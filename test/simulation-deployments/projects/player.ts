@@ -7,7 +7,6 @@ import { untilAtRest } from "../rest.js";
 import { perform, type Verdict } from "../simulate.js";
 import type { SimulatedSite } from "../simulated-site.js";
 import { Trace } from "../trace.js";
-import type { Tsctl } from "../tsctl-client.js";
 import { Application } from "./application.js";
 import { Checkouts } from "./checkouts.js";
 import { enterFileProcess } from "./file-process.js";
@@ -29,7 +28,6 @@ import {
 interface Typing {
   readonly machine?: Machine;
   readonly lostMs?: number | undefined;
-  readonly program?: Tsctl | undefined;
 }
 
 const PATIENCE = ["--timeout", "1m"];
@@ -48,13 +46,12 @@ const OFFER = /(--(?:follow|keep|copy-once|start-empty)) (\.\/[\w./]*\w)/g;
 /** A refusal names one of the files, and a project has at most four. */
 const ATTEMPTS = 6;
 
-/** @param released the real tsctl 0.5.0. Without it, the present one stands in. */
-export async function simulateProject(story: ProjectStory, released?: Tsctl): Promise<Verdict> {
+export async function simulateProject(story: ProjectStory): Promise<Verdict> {
   let player: ProjectPlayer | undefined;
   const leave = enterFileProcess((folder) => player!.checkouts.trackedIn(folder));
   try {
     return await perform(story.seed, {}, (site) => {
-      player = new ProjectPlayer(site, story, released);
+      player = new ProjectPlayer(site, story);
       return player;
     });
   } finally {
@@ -75,18 +72,15 @@ class ProjectPlayer {
   #steps = 0;
   /** The latest `up`, if it has waited and succeeded. */
   #deployed: Up | undefined;
-  #releasedUps: number;
   #isElecting = false;
 
   constructor(
     private readonly site: SimulatedSite,
     private readonly story: ProjectStory,
-    private readonly released: Tsctl | undefined,
   ) {
     const { directory, hosts } = site;
     this.judge = new Trace(site);
     this.#project = { ...PLAIN, ...story.first };
-    this.#releasedUps = released ? this.#project.releasedUps : 0;
     this.checkouts = new Checkouts(directory, this.#project);
     const isForeign = (host: string, source: string): boolean =>
       !isWithin(source, join(directory, host)) &&
@@ -104,7 +98,6 @@ class ProjectPlayer {
       await this.#succeed({ kind: "up", machine, flags, prefers: "--start-empty" });
       for (const step of this.story.actions) await this.#take(step);
       if (this.#pending.length > 0) await this.#rest();
-      this.#releasedUps = 0;
       await this.#take({ kind: "version", version: "v99" });
       await this.#succeed({ kind: "up", machine: "node", prefers: "--follow" });
     } finally {
@@ -189,19 +182,13 @@ class ProjectPlayer {
     const { machine, prefers, lostMs } = step;
     const flags = [...(step.flags ?? [])];
     const waiting = flags.includes("--no-wait") ? [] : ["--verify", "3s"];
-    const program = this.#releasedUps-- > 0 ? this.released : undefined;
-    // 0.5.0 takes some files for data, and tells a newer node nothing with which the next `up` could find an edit.
-    if (program) this.#unfollowed.add(".");
     for (let left = ATTEMPTS; left > 0; left--) {
       const after = (...names: string[]): string[] => flags.filter((_, at) => names.includes(flags[at - 1]!));
       for (const path of after("--keep", "--copy-once", "--start-empty")) this.#unfollowed.add(path);
       const named = filesIn(this.#project.mounts).filter((file) => after("--follow").includes(`./${file}`));
       const file = this.checkouts.writeCompose(machine);
       const words = ["up", "--file", file, "--resolve-image", "never", ...PATIENCE, ...waiting, ...flags];
-      const { status, output } = await this.#application.whileReplacing(
-        named,
-        this.#run(words, { machine, lostMs, program }),
-      );
+      const { status, output } = await this.#application.whileReplacing(named, this.#run(words, { machine, lostMs }));
       if (status === 0 && waiting.length > 0) this.#deployed = step;
       const offers = [...output.matchAll(OFFER)].filter(([, , path]) => !flags.includes(path!));
       const [, flag, path] = offers.find((one) => one[1] === prefers) ?? offers[0] ?? [];
@@ -213,9 +200,9 @@ class ProjectPlayer {
 
   async #run(
     words: readonly string[],
-    { machine = "node", lostMs, program }: Typing = {},
+    { machine = "node", lostMs }: Typing = {},
   ): Promise<{ readonly status: number | undefined; readonly output: string }> {
-    const command = this.site.run("tsctl", words, { isRemote: machine === "laptop", program });
+    const command = this.site.run("tsctl", words, { isRemote: machine === "laptop" });
     if (lostMs !== undefined) void this.site.sleep(lostMs).then(command.kill);
     const status = await command.status;
     const output = command.output();

@@ -21,8 +21,6 @@ export interface Project {
   readonly machine: Machine;
   /** Whether docker compose runs the project on the node until then. */
   readonly isTakenOver: boolean;
-  /** How many times `up` is that of 0.5.0, before tsctl is upgraded. */
-  readonly releasedUps: number;
   /** What the first `up` says about all untracked content. */
   readonly decision: "" | "--follow" | "--copy-once" | "--start-empty";
   /** What the service "web" mounts. */
@@ -40,7 +38,6 @@ export interface Project {
 export const PLAIN: Project = {
   machine: "node",
   isTakenOver: false,
-  releasedUps: 0,
   decision: "",
   mounts: ["db.json"],
   hasGit: false,
@@ -108,7 +105,6 @@ export function projectStoryOf(seed: number): ProjectStory {
   const first: Partial<Project> = {
     machine: random.pick(MACHINES),
     isTakenOver,
-    releasedUps: random.pick([0, 0, 0, 1, 3]),
     decision: isTakenOver ? "" : random.pick(["", "", "", "--follow", "--copy-once", "--start-empty"]),
     mounts,
     hasGit: random.chance(0.7),

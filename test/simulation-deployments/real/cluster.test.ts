@@ -1,12 +1,11 @@
-/** Plays the simulation's stories on three managers with engines, with docker, tsctl and tsctl 0.3.0. */
+/** Plays the simulation's stories on three managers with engines, with docker and tsctl. */
 import test from "ava";
 import { Cluster } from "../../../scripts/fabric/cluster.js";
 import { Semaphore } from "../../../src/agent/concurrency.js";
-import { releasedBuild } from "../../cluster/released-build.js";
 import { STEADY_LEADER } from "../../cluster/with-cluster.js";
 import { seedsIn } from "../../seed-ranges.js";
 import { Player, prepareCluster } from "../player.js";
-import { HOSTS, storyOf, withoutErrors } from "../story.js";
+import { forRealCluster, HOSTS, storyOf } from "../story.js";
 import { VISITOR } from "./doors.js";
 import { type Bed, RealSite } from "./real-site.js";
 import { witnessImage } from "./witness.js";
@@ -19,7 +18,6 @@ let bed: Bed;
 
 test.before(async (t) => {
   t.timeout(LIMIT_MS);
-  const released = releasedBuild("2b5ef5b7");
   const cluster = await Cluster.start({
     tag: `sd${process.pid % 10_000}`,
     hosts: HOSTS,
@@ -30,7 +28,7 @@ test.before(async (t) => {
     daemonArguments: STEADY_LEADER,
     timeoutMs: 180_000,
   });
-  bed = { cluster, released, disturbances: new Map(), observers: new Set() };
+  bed = { cluster, disturbances: new Map(), observers: new Set() };
   const image = witnessImage();
   await Promise.all(HOSTS.map((host) => cluster.engines.of(host).load(image)));
   const site = new RealSite(bed, 0);
@@ -45,7 +43,7 @@ for (const seed of seedsIn("REAL_STORY_SEEDS", "1-10")) {
     t.timeout(LIMIT_MS);
     await stories.run(async () => {
       const site = new RealSite(bed, seed);
-      const player = new Player(site, withoutErrors(storyOf(seed)));
+      const player = new Player(site, forRealCluster(storyOf(seed)));
       await player.play().finally(() => site.close());
       await site.run("tsctl", ["stack", "rm", site.stack]).status;
       const { violations, trace } = player.judge;

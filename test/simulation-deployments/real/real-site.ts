@@ -20,8 +20,6 @@ import { Witness } from "./witness.js";
 /** What the stacks of a cluster share. */
 export interface Bed {
   readonly cluster: Cluster;
-  /** The build folder of 0.3.0. */
-  readonly released: string;
   readonly disturbances: Site["disturbances"];
   readonly observers: Set<Observer>;
 }
@@ -89,7 +87,7 @@ export class RealSite implements Site {
       TSWARM_HOST: socket,
       DOCKER_HOST: `unix://${localSockets(socket).docker}`,
     };
-    const main = join(client === "tsctl" ? BUILD : this.#bed.released, "src/cli/main.js");
+    const main = join(BUILD, "src/cli/main.js");
     const [program, ...args] = [...(client === "docker" ? ["docker"] : [process.execPath, main]), ...words];
     const child = spawn(program!, args, { env, stdio: ["ignore", "pipe", "pipe"] });
     const chunks: Buffer[] = [];

@@ -4,7 +4,6 @@ import { ControlService } from "../../../src/api/generated/docker/swarmkit/v1/co
 import { SecretSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { systemClock as clock } from "../../../src/async/clock.js";
 import { openConnection } from "../../../src/client/open-connection.js";
-import { BUILD } from "../../../src/host/installation.js";
 import type { Log } from "../../../src/log/log.js";
 import type { PendingRestore } from "../../../src/manager/state-restore.js";
 import type { Change } from "../../../src/store/change.js";
@@ -21,7 +20,7 @@ export interface Outcome {
   readonly output: string;
 }
 
-const tsctl = await loadTsctl(BUILD);
+const tsctl = await loadTsctl();
 
 export class SimulatedCluster {
   /** The first one is the manager's. */

@@ -26,8 +26,8 @@ export const accessRule: RuleMaker = ({ doors, acts }, broken) => {
       everAdmitted.add(door);
     },
     rested(services, events) {
-      const hasOthers = acts.some((act) => isDeploymentBy(act, "docker") || isDeploymentBy(act, "0.3.0"));
-      // docker shows no warning when it creates a service, and 0.3.0 none when it removes one.
+      const hasOthers = acts.some((act) => isDeploymentBy(act, "docker") || isDeploymentBy(act, "self-deploying"));
+      // docker shows no warning when it creates a service, and a self-deploying tsctl none when it removes one.
       const isUnheard = hasOthers || acts.some(({ status }) => status === undefined);
       const texts = [...acts.map((act) => act.output()), ...(isUnheard ? events : [])];
       for (const [kind, warning] of Object.entries(WARNINGS))

@@ -20,8 +20,8 @@ export const outcomeRule: RuleMaker = (journal, broken) => {
     },
     exited(act) {
       look();
-      // 0.3.0 judges by itself, and takes the rollback of another writer's update for its own file.
-      const isFooled = isDeploymentBy(act, "0.3.0") && !soleWriter(journal);
+      // A self-deploying tsctl judges by itself, and takes the rollback of another writer's update for its own file.
+      const isFooled = isDeploymentBy(act, "self-deploying") && !soleWriter(journal);
       if (awaited.delete(act) && act.status === 0 && !isFooled)
         broken(`status 0, but the file has not run: ${missing(act, journal)}`);
     },
