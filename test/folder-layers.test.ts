@@ -99,7 +99,7 @@ const CORE = "loop events orchestrator link access control feature.ts";
 
 const MANAGER: readonly Folder[] = [
   {
-    folder: `${TOP} calls task-rules mixed-versions`,
+    folder: `${TOP} calls task-rules docker-guards`,
     imports: "",
     reason: "names, states of tasks, records and the support of other managers serve every part",
   },
@@ -118,7 +118,7 @@ const MANAGER: readonly Folder[] = [
     reason: "a restart asks where a task fits, a plan which tasks are replaced, and both ask features through hooks",
   },
   {
-    folder: "mixed-versions/docker-forms.ts",
+    folder: "docker-guards/docker-forms.ts",
     imports: "loop orchestrator",
     reason: "it only rewrites tasks that are up to date",
   },
@@ -148,7 +148,7 @@ const MANAGER: readonly Folder[] = [
   },
   {
     folder: "leadership",
-    imports: `${CORE} logbroker resource-allocator allocator keymanager ca membership mixed-versions/docker-forms.ts dispatcher bootstrap.ts`,
+    imports: `${CORE} logbroker resource-allocator allocator keymanager ca membership docker-guards/docker-forms.ts dispatcher bootstrap.ts`,
     reason: "a term runs the core and the features that it is given",
   },
   {

@@ -1,8 +1,8 @@
-/** Finds the settings of services that an older leader would store and then ignore. */
+/** Finds the settings of services that a Docker leader would store and then ignore. */
 import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole } from "../api/generated/docker/swarmkit/v1/types.js";
-import type { SpecWrite } from "../migrate/check/older-managers.js";
-import { FEATURES, lacksFeature } from "../model/labels/node-labels.js";
+import type { SpecWrite } from "../migrate/check/docker-leader.js";
+import { isDockerNode } from "../model/labels/node-labels.js";
 import type { Connection } from "../operations/connection.js";
 import { listNodes } from "../operations/objects.js";
 
@@ -12,7 +12,7 @@ export interface FeatureRefusal {
 }
 
 /**
- * A leader with all features makes this check itself, so the manager's code is loaded only under another.
+ * A leader of tswarm makes this check itself, so the manager's code is loaded only under one of Docker's.
  * @param writes is called only then
  * @throws ClientError
  */
@@ -22,8 +22,8 @@ export async function featureRefusals(
 ): Promise<readonly FeatureRefusal[]> {
   const managers = await listNodes(connection, { roles: [NodeRole.MANAGER] });
   const leader = managers.find(({ managerStatus }) => managerStatus?.leader);
-  if (!FEATURES.some((feature) => lacksFeature(leader?.description, feature))) return [];
-  const { refusalUnder } = await import("../migrate/check/older-managers.js");
+  if (!isDockerNode(leader?.description)) return [];
+  const { refusalUnder } = await import("../migrate/check/docker-leader.js");
   return writes().flatMap((write) => {
     const reason = refusalUnder(managers, write);
     return reason ? { spec: write.spec, reason } : [];

@@ -103,7 +103,7 @@ export interface Feature<Leader extends LeaderPart = LeaderPart, Member extends 
     RestoreHook,
     WatchRules {
   readonly tasks?: Partial<Omit<TaskHooks, "neededBy">>;
-  /** Returns a plugin that the node of a task must list. What only takes a newer agent belongs in `use`. */
+  /** Returns a plugin that the node of a task must list. */
   plugin?(task: Task): NeededPlugin | false;
   /** Changes tasks on their way to nodes, on every manager. */
   readonly amendment?: TaskAmendment;
@@ -135,17 +135,9 @@ export function combineFeatures(all: readonly Feature[]): Features {
   const hooks = all.flatMap(({ tasks = {} }) => Object.entries(tasks)).filter(([name]) => name !== "ownsTasks");
   const answered = Object.fromEntries(hooks);
   if (Object.keys(answered).length < hooks.length) throw new Error("two features declare the same task hook");
-  const needs = all.flatMap(needsOf);
+  const needs = all.flatMap(({ plugin }) => plugin ?? []);
   const neededBy = (task: Task) => needs.map((need) => need(task)).filter((plugin) => plugin !== false);
   const owners = all.flatMap(({ tasks }) => tasks?.ownsTasks ?? []);
   const ownsTasks = (read: StoreReader, serviceId: string) => owners.some((owns) => owns(read, serviceId));
   return { ...NO_TASK_HOOKS, ...answered, neededBy, ownsTasks, all };
-}
-
-function needsOf({ use, plugin }: Feature): readonly ((task: Task) => NeededPlugin | false)[] {
-  const ofPlugin = plugin ? [plugin] : [];
-  if (!use?.byTask) return ofPlugin;
-  const { byTask, capability: name, excludesDocker } = use;
-  const needed: NeededPlugin = { type: "Feature", name, ...(excludesDocker && { excludesDocker }) };
-  return [(task) => byTask(task) && needed, ...ofPlugin];
 }

@@ -130,10 +130,10 @@ test("a pipeline reads only the variables of its project's images, and a viewer 
   for (const outcome of await Promise.all(refused)) t.like(outcome, { status: 1, stdout: "" });
 });
 
-test("no variable is stored while an older manager could lead", async (t) => {
+test("no variable is stored while a manager has not said what it runs", async (t) => {
   const { env, cluster } = await start(t);
   await env("set A=1");
   await admit(cluster.manager.store, nodeId(2), NodeRole.MANAGER);
-  t.regex((await env("set B=1", 1)).stderr, /needs this release of tswarm on all managers/);
+  t.regex((await env("set B=1", 1)).stderr, /needs tswarm on all managers/);
   await env("rm A");
 });

@@ -6,8 +6,8 @@ import { Network, Node, Task } from "../../src/api/generated/docker/swarmkit/v1/
 import { NetworkSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole, PortConfig_PublishMode } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { checkNetworkSpec } from "../../src/manager/control/validation/network-spec.js";
+import { checkPromotion } from "../../src/manager/docker-guards/feature-use.js";
 import { FEATURES } from "../../src/manager/features.js";
-import { checkPromotion } from "../../src/manager/mixed-versions/feature-use.js";
 import { hasPlugins, neededPlugins } from "../../src/manager/scheduler/plugins.js";
 import { whyNotOnDocker } from "../../src/model/docker/docker-limits.js";
 import { DEFAULT_ENCRYPTION_LABEL } from "../../src/model/encryption/default-encryption.js";

@@ -2,12 +2,11 @@
 import test from "ava";
 import { Node, Service, Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { checkServiceSpec } from "../../src/manager/control/validation/service-spec.js";
+import { checkPromotion } from "../../src/manager/docker-guards/feature-use.js";
 import { stepTask } from "../../src/manager/features/tasks/pre-start/step-job.js";
 import { FEATURES } from "../../src/manager/features.js";
-import { checkPromotion } from "../../src/manager/mixed-versions/feature-use.js";
 import { neededPlugins } from "../../src/manager/scheduler/plugins.js";
 import { serviceLimits } from "../../src/model/docker/docker-limits.js";
-import { FEATURES_LABEL } from "../../src/model/labels/node-labels.js";
 import { primaryCheckOf, usesReadiness } from "../../src/model/readiness/readiness-checks.js";
 import { specWarnings } from "../../src/model/spec-warnings.js";
 import { processService, TestCluster } from "../manager/test-cluster.js";
@@ -80,26 +79,12 @@ for (const [title, labels, keys, warning] of [
   });
 }
 
-test("a node of the last release is not promoted while a service has a primary check", async (t) => {
+test("a Docker node is not promoted while a service has a primary check", async (t) => {
   const cluster = await TestCluster.start(t, 1);
-  await cluster.createService(
-    processService("db", 0, { task: { runtime: specOf({ [CHECK]: "a" }, PROCESS).task!.runtime } }),
-  );
-  const older = Node.fromPartial({ description: { hostname: "old", engine: { engineVersion: "0.3.0" } } });
-  t.throws(() => cluster.manager.store.view((read) => checkPromotion(read, older, FEATURES)), {
-    message: /older tswarm, which would ignore the label com.tswarm.primary-check of service db/,
-  });
-});
-
-test("a single primary needs nodes and managers that know more than the primary check", async (t) => {
-  const { task } = specOf({ [CHECK]: "a", [`${CHECK}.single`]: "true" }, PROCESS);
-  t.true(
-    neededPlugins({ ...Task.fromPartial({}), spec: task }, FEATURES).some(({ name }) => name === "single-primary"),
-  );
-  const cluster = await TestCluster.start(t, 1);
-  await cluster.createService(processService("db", 0, { task: { runtime: task!.runtime } }));
-  const older = Node.fromPartial({ description: { engine: { labels: { [FEATURES_LABEL]: "readiness" } } } });
-  t.throws(() => cluster.manager.store.view((read) => checkPromotion(read, older, FEATURES)), {
-    message: /would ignore the label com.tswarm.primary-check.single of service db/,
+  const container = { image: `db@sha256:${"0".repeat(64)}`, labels: { [CHECK]: "a" } };
+  await cluster.createService(processService("db", 0, { task: { runtime: { $case: "container", value: container } } }));
+  const docker = Node.fromPartial({ description: { hostname: "dock", engine: { engineVersion: "28.5.2" } } });
+  t.throws(() => cluster.manager.store.view((read) => checkPromotion(read, docker, FEATURES)), {
+    message: /cannot be a manager while service db uses the label com.tswarm.primary-check/,
   });
 });

@@ -7,9 +7,9 @@ import { ControlService, CreateSecretRequest } from "../../src/api/generated/doc
 import { Service, Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { ServiceSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { Mount_Type as MountType, TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
+import { dockerLimitsOf } from "../../src/manager/docker-guards/feature-use.js";
 import { stepTask } from "../../src/manager/features/tasks/pre-start/step-job.js";
 import { FEATURES } from "../../src/manager/features.js";
-import { dockerLimitsOf } from "../../src/manager/mixed-versions/feature-use.js";
 import { PROJECT_FILE } from "../../src/model/docker/docker-limits.js";
 import { OUTDATED_LABEL } from "../../src/model/labels/task-label.js";
 import {

@@ -1,6 +1,6 @@
 /** Refuses a deployment or a rollback that needs a feature which the managers lack. */
 import type { DeploymentPlan } from "../../api/generated/tswarm/v1/deployments.js";
-import type { SpecWrite } from "../../migrate/check/older-managers.js";
+import type { SpecWrite } from "../../migrate/check/docker-leader.js";
 import type { Connection } from "../../operations/connection.js";
 import { Refusal } from "../../rollout/checks/refusal.js";
 import { type LiveObjects, nameOf } from "../../rollout/plan/live-stack.js";

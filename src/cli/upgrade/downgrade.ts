@@ -24,9 +24,7 @@ export async function checkDowngrade(
   if (nodeIds.length === 0) return { problems: [], warnings: [] };
   const request = { features: featuresOf(version, buildVersion()), nodeIds };
   const answer = await unlessStatus(Status.UNIMPLEMENTED, connection.call(DowngradesService.check, request));
-  const settings =
-    answer?.settings ??
-    (await (await import("../../migrate/check/downgrade.js")).listIgnoredSettings(connection, request));
+  const settings = answer?.settings ?? [];
   const problems = settings.map(({ serviceName, what, remedy }) => {
     const { error } = about(serviceName === "" ? "cluster" : `service ${serviceName}`);
     return error("unsupported", say`tswarm ${releaseOf(version)} would ignore ${what}`, remedy);

@@ -4,8 +4,8 @@ import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import type { ServiceWriteResponse } from "../../api/generated/tswarm/v1/service_images.js";
 import { withStoredForm } from "../../model/task-meaning.js";
 import type { StoreReader } from "../../store/tables.js";
-import { dockerManagers } from "../mixed-versions/docker-support.js";
-import { checkUnderDocker, checkUnderOlder } from "../mixed-versions/feature-use.js";
+import { dockerManagers } from "../docker-guards/docker-managers.js";
+import { checkFeatureChanges, checkUnderDocker } from "../docker-guards/feature-use.js";
 import { nextJobStatus } from "../orchestrator/new-task.js";
 import { redactService, withStoredCredentials } from "../task-rules/registry-credentials.js";
 import { atVersion, findService } from "./context.js";
@@ -16,9 +16,10 @@ import { checkRemoteLogin, SSH_PORT_TAKEN_LABEL } from "./validation/endpoint-sp
 import { checkReferences } from "./validation/service-references.js";
 import { checkServiceSpec } from "./validation/service-spec.js";
 
-const changeOf = ({ spec, stored, context }: ServiceWrite) => ({
+const changeOf = ({ path, spec, stored, context }: ServiceWrite) => ({
   spec,
   before: stored?.spec,
+  isRollback: path === "rollback",
   features: context.features,
 });
 
@@ -34,8 +35,7 @@ const CORE_STEPS: readonly AdmissionStep[] = [
   },
   {
     paths: [...WITH_ROLLBACK, "advice"],
-    check: (write, read) =>
-      checkUnderOlder(read, changeOf(write), write.context.nodeId ?? "", write.path === "rollback"),
+    check: (write, read) => checkFeatureChanges(read, changeOf(write), write.context.nodeId ?? ""),
   },
   {
     paths: WITH_ROLLBACK,

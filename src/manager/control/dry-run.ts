@@ -41,7 +41,7 @@ export function checkChanges(
     // What services use counts as there even if it is refused, so that they are not blamed for it.
     if (kind !== "service") read.put(kind, object);
   };
-  for (const network of networks) attempt("network", network, () => admitNetwork(network.spec!, read, context.nodeId));
+  for (const network of networks) attempt("network", network, () => admitNetwork(network.spec!, read));
   for (const secret of secrets) attempt("secret", secret, () => checkSecretSpec(secret.spec!));
   for (const config of configs) attempt("config", config, () => checkConfigSpec(config.spec!));
   const writes: ServiceWrite[] = [];

@@ -10,7 +10,7 @@ import type { Cause, NewEvent } from "../../store/cause.js";
 import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
-import type { FeatureUse } from "../mixed-versions/feature-use.js";
+import type { FeatureUse } from "../docker-guards/feature-use.js";
 import type { TaskHooks } from "../orchestrator/task-hooks.js";
 import type { RecordWriter } from "../resource-records.js";
 import type { ClusterPort } from "./validation/endpoint-spec.js";

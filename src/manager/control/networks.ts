@@ -23,8 +23,7 @@ import { newObjectId } from "../../store/object-id.js";
 import { nameKey, type StoreReader } from "../../store/tables.js";
 import { subnetUse } from "../allocator/address-use.js";
 import { publishesOnIngress } from "../allocator/wanted-endpoint.js";
-import { checkNetworkUnderDocker, dockerManagers } from "../mixed-versions/docker-support.js";
-import { checkManagerReleases } from "../mixed-versions/manager-support.js";
+import { checkNetworkUnderDocker, dockerManagers } from "../docker-guards/docker-managers.js";
 import { isOver, isWanted } from "../task-rules/task-life.js";
 import { type ControlContext, controlMethods, type Methods } from "./context.js";
 import { fitsFilters, namedBySpec } from "./filter.js";
@@ -50,22 +49,21 @@ function listNetworks({ store }: ControlContext, { filters }: ListNetworksReques
 }
 
 async function createNetwork(
-  { store, random, cause, nodeId }: ControlContext,
+  { store, random, cause }: ControlContext,
   { spec }: CreateNetworkRequest,
 ): Promise<CreateNetworkResponse> {
   if (!spec) throw invalidArgument("invalid argument: network spec is missing");
   const id = newObjectId(random);
   await store.update((tx) => {
-    tx.create("network", Network.fromPartial({ id, spec: admitNetwork(spec, tx, nodeId) }));
+    tx.create("network", Network.fromPartial({ id, spec: admitNetwork(spec, tx) }));
   }, cause);
   return { network: store.view((read) => read.get("network", id)) };
 }
 
 /** Validates a new network. @returns it with the cluster's defaults @throws StatusError */
-export function admitNetwork(asked: NetworkSpec, read: StoreReader, selfId = ""): NetworkSpec {
+export function admitNetwork(asked: NetworkSpec, read: StoreReader): NetworkSpec {
   if (isLanNetwork(asked)) {
     checkNewNetwork(asked, read);
-    checkManagerReleases(read, selfId, "lan-networks", `the network driver ${asked.driverConfig?.name}`);
     return withDnsMark(asked);
   }
   const cluster = read.all("cluster")[0]?.spec;

@@ -19,7 +19,7 @@ import { failedPrecondition, invalidArgument } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import { orphanTasks, revokeNode } from "../ca/remove-node.js";
 import { existing } from "../calls/refusals.js";
-import { checkPromotion } from "../mixed-versions/feature-use.js";
+import { checkPromotion } from "../docker-guards/feature-use.js";
 import { atVersion, type ControlContext, controlMethods, type Methods } from "./context.js";
 import { anyOf, fitsFilters, hasLabels } from "./filter.js";
 import { checkId } from "./validation/name.js";

@@ -17,6 +17,8 @@ import { controlService } from "../control/control-service.js";
 import { checkMethods } from "../control/dry-run.js";
 import { Registrar } from "../dispatcher/registrar.js";
 import { RelayService } from "../dispatcher/relay-service.js";
+import { DockerForms } from "../docker-guards/docker-forms.js";
+import { allManagersRunTswarm } from "../docker-guards/docker-managers.js";
 import { driftRepair, leaderElection } from "../events/node-events.js";
 import { recordEvent } from "../events/record-event.js";
 import type { FeatureContext, LeaderPart, Rpc } from "../feature.js";
@@ -30,8 +32,6 @@ import { ControlLoop } from "../loop/control-loop.js";
 import { ManagerStatusReconciler } from "../membership/manager-status-reconciler.js";
 import { MembershipService } from "../membership/membership-service.js";
 import { RoleManager } from "../membership/role-manager.js";
-import { DockerForms } from "../mixed-versions/docker-forms.js";
-import { allManagersHave } from "../mixed-versions/manager-support.js";
 import { type NewCluster, newCluster } from "../new-cluster.js";
 import { ServiceOrchestrator } from "../orchestrator/service-orchestrator.js";
 import { ResourceAllocator } from "../resource-allocator/resource-allocator.js";
@@ -174,7 +174,7 @@ export class LeaderTerm implements Term {
     const scheduler = new Scheduler(store, clock, { features, awaitsSurveys: true, backSince });
     const rebalancer = new Rebalancer({ store, clock, random, scheduler, features });
     this.#planning = { scheduler, rebalancer };
-    const mayShare = (read: StoreReader) => allManagersHave(read, nodeId, "shared-addresses");
+    const mayShare = (read: StoreReader) => allManagersRunTswarm(read, nodeId);
     const work = loop(
       // The constraint enforcer comes first, so that the reason is written on a task before the task is replaced.
       new ConstraintEnforcer(store),

@@ -16,8 +16,8 @@ import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
 import type { Selector } from "../../store/watch-hub.js";
+import { dockerManagers } from "../docker-guards/docker-managers.js";
 import type { Reconciler } from "../loop/control-loop.js";
-import { dockerManagers } from "../mixed-versions/docker-support.js";
 import { dockerMembers } from "./docker-members.js";
 
 /** Reachability must be polled. Once a second keeps `node ls` current, and writes nothing while the statuses are unchanged. */

@@ -2,7 +2,7 @@ import type { Cluster, Network, Node, Service, Task } from "../../api/generated/
 import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
-import { isDockerManager } from "../mixed-versions/docker-support.js";
+import { isDockerManager } from "../docker-guards/docker-managers.js";
 import {
   areSidecarsAway,
   lastMemberChangeMs,

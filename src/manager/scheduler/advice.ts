@@ -27,8 +27,8 @@ const configRemedy = (name: string): string =>
 
 /** The advice when only some nodes lack a plugin, by the plugin's type. The first that applies is given. */
 const LACKED_BY_SOME: Readonly<Record<string, (plugin: NeededPlugin) => string>> = {
-  // In the middle of an upgrade the nodes that have a feature may be of no use, as for the task of a global service.
-  Feature: ({ name, advice }) => advice ?? `the tswarm on some nodes is too old for ${name}; upgrade these nodes`,
+  // In the middle of a migration the nodes that have a feature may be of no use, as for the task of a global service.
+  Feature: ({ name, advice }) => advice ?? `Docker does not support ${name}`,
   // The nodes that have a configuration may be of no use, because of a constraint or for the task of a global service.
   [CONFIG_PLUGIN]: ({ name }) =>
     `some nodes lack the network configuration named ${name}, which the scheduler counts as a missing plugin; ${configRemedy(name)}`,
@@ -101,7 +101,7 @@ export function adviceForPlugin(plugin: NeededPlugin, nodes: readonly Node[]): F
     );
   if (plugin.type === CONFIG_PLUGIN)
     return `no node has the network configuration named ${plugin.name}; ${configRemedy(plugin.name)}`;
-  if (plugin.type === "Feature") return `no node's tswarm version supports ${plugin.name}; upgrade a node`;
+  if (plugin.type === "Feature") return `Docker does not support ${plugin.name}; run "tsctl migrate host" on a node`;
   if (plugin.type === "Socket") {
     return "no node provides tswarm's Docker socket to containers; upgrade a node, or start its tswarmd without --no-docker-api";
   }

@@ -6,7 +6,7 @@ import {
   type NodeDescription,
   type PluginDescription,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { type Feature, hasFeature, IPV6_LABEL, isDockerNode, isTswarmAgent } from "../../model/labels/node-labels.js";
+import { IPV6_LABEL, isDockerNode, isTswarmAgent } from "../../model/labels/node-labels.js";
 import { CDI_DEVICES, PRIVILEGE_PLUGIN } from "../../model/labels/spec-labels.js";
 import { CONFIG_PLUGIN, isLanNetwork, LAN_DRIVERS } from "../../model/network/lan-networks.js";
 import { predefinedNetwork } from "../../model/network/node-local-networks.js";
@@ -28,9 +28,9 @@ export interface NeededPlugin {
     | typeof PRIVILEGE_PLUGIN
     | typeof CONFIG_PLUGIN;
   readonly name: string;
-  /** Docker's nodes report no features, and count as having one unless this is set. */
-  readonly excludesDocker?: boolean | undefined;
-  /** Explains the lack of a feature for which an upgrade may not be enough. */
+  /** Docker's nodes lack every "Feature". Those of tswarm have it, unless this says otherwise. */
+  readonly isOn?: (description: NodeDescription | undefined) => boolean;
+  /** Explains the lack of a feature for which tswarm may not be enough. */
   readonly advice?: string;
 }
 
@@ -97,8 +97,8 @@ export function lacksEngine({ spec }: Task, node: Node): boolean {
 }
 
 export function hasPlugin(plugin: NeededPlugin, description: NodeDescription | undefined): boolean {
-  if (plugin.excludesDocker && isDockerNode(description)) return false;
-  if (plugin.type === "Feature") return !isTswarmAgent(description) || hasFeature(description, plugin.name as Feature);
+  if (plugin.type === "Feature")
+    return isTswarmAgent(description) ? (plugin.isOn?.(description) ?? true) : !isDockerNode(description);
   if (plugin.type === "Device") return hasDevice(description, plugin.name);
   // On Docker's nodes the engine's own socket has the swarm's API.
   if (plugin.type === "Socket" && isDockerNode(description)) return true;

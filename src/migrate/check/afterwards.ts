@@ -1,8 +1,8 @@
 /** Says what becomes of a service that depends on Docker's socket, or has labels of tswarm that Docker has ignored. The module is pure. */
 
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { dockerLimitsOf } from "../../manager/docker-guards/feature-use.js";
 import { FEATURES } from "../../manager/features.js";
-import { dockerLimitsOf } from "../../manager/mixed-versions/feature-use.js";
 import { chosenSocket, isSocketMount } from "../../model/docker/docker-socket.js";
 import { ALLOW_LABELS } from "../../model/network/allow-list-labels.js";
 import { allowListOf } from "../../model/network/allow-lists.js";

@@ -2,9 +2,9 @@
 
 import type { Node, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { PortConfig_PublishMode as PublishMode } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { ReturningHost } from "../../manager/docker-guards/feature-use.js";
+import { dockerLimitsOf, usesOf } from "../../manager/docker-guards/feature-use.js";
 import { FEATURES } from "../../manager/features.js";
-import type { ReturningHost } from "../../manager/mixed-versions/feature-use.js";
-import { dockerLimitsOf, usesOf } from "../../manager/mixed-versions/feature-use.js";
 import { isOnNode, isWanted } from "../../manager/task-rules/task-life.js";
 import { clusterLimits, type DockerLimit, networkLimits } from "../../model/docker/docker-limits.js";
 import { networkName, serviceName } from "../../operations/objects.js";

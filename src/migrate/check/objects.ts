@@ -21,8 +21,8 @@ import { checkNodeLocalUse } from "../../manager/control/validation/network-use.
 import { checkServiceSpec } from "../../manager/control/validation/service-spec.js";
 import { checkNamedTemplates, checkServiceTemplates } from "../../manager/control/validation/templates.js";
 import { problemsOf } from "../../manager/control/validation/without-effect.js";
+import { isDockerManager } from "../../manager/docker-guards/docker-managers.js";
 import { FEATURES } from "../../manager/features.js";
-import { isDockerManager } from "../../manager/mixed-versions/docker-support.js";
 import { networkLimits } from "../../model/docker/docker-limits.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import { DEFAULT_DATA_PATH_PORT } from "../../model/network/data-path.js";

@@ -2,7 +2,8 @@
 
 import { createHash } from "node:crypto";
 import type { Annotations } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { CRONJOB_LABELS, SCHEDULED_JOBS } from "../../manager/features/tasks/schedules/feature.js";
+import { CRONJOB_LABELS } from "../../manager/features/tasks/schedules/feature.js";
+import { hasSchedule, runsOnSchedule } from "../../model/schedules/labels.js";
 import { nodeName } from "../../operations/objects.js";
 import { fieldsOf, type ObjectNaming, PARTS } from "../../rollout/plan/service-fields.js";
 import type { Survey } from "../survey.js";
@@ -30,7 +31,7 @@ export function objectDigests(survey: Survey): Digests {
     ...(backups?.targets ?? []).map(({ name }) => [`backup target ${name}`, true] as const),
     ...(survey.notifications ?? []).map(({ name }) => [`notification target ${name}`, true] as const),
     ...(ingress?.settings?.isEnabled ? [["the HTTPS proxy", true] as const] : []),
-    ...(services.some((one) => SCHEDULED_JOBS.use?.byService?.(one) === CRONJOB_LABELS)
+    ...(services.some((one) => !hasSchedule(one.spec) && runsOnSchedule(one))
       ? [[CRONJOB_LABELS.what, true] as const]
       : []),
   ];

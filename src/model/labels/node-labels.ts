@@ -131,7 +131,7 @@ export const FEATURES = [
 export type Feature = (typeof FEATURES)[number];
 
 /** What the node of a one-off task needs, in the form of a plugin. */
-export const ONE_OFFS = { type: "Feature", name: "one-off-tasks", excludesDocker: true } as const;
+export const ONE_OFFS = { type: "Feature", name: "one-off tasks" } as const;
 
 export function hasFeature(description: NodeDescription | undefined, feature: Feature): boolean {
   return description?.engine?.labels[FEATURES_LABEL]?.split(",").includes(feature) ?? false;

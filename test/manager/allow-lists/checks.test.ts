@@ -3,12 +3,10 @@ import { status } from "@grpc/grpc-js";
 import test from "ava";
 import { Node } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeRole } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { ignoredSettings } from "../../../src/manager/features/cluster/downgrades/ignored-settings.js";
+import { checkPromotion } from "../../../src/manager/docker-guards/feature-use.js";
 import { FEATURES } from "../../../src/manager/features.js";
-import { checkPromotion } from "../../../src/manager/mixed-versions/feature-use.js";
-import { OLDER_AGENT } from "../../load-balancer-labels.js";
 import { refusedAs } from "../control/refused-as.js";
-import { nodeId, TestCluster } from "../test-cluster.js";
+import { TestCluster } from "../test-cluster.js";
 import { database, FROM, inContainer, LONG, report, storeUnchecked, TO, WITHOUT_NFTABLES } from "./bed.js";
 
 const { FAILED_PRECONDITION, INVALID_ARGUMENT } = status;
@@ -79,27 +77,25 @@ test("a first list is refused while a task runs on a node that cannot enforce it
   await refusedAs(t, restrict(), FAILED_PRECONDITION, /node host1 runs a task of the service/);
   await cluster.updateService(id, () => database({}, [5432], {}, 0));
   await restrict();
-  const advice = "the label tswarm.allow-to needs a node with this release of tswarm and nf_tables";
+  const advice = "the label tswarm.allow-to needs a node with tswarm and nf_tables";
   await cluster.until("the task waits", () => cluster.tasks(id).some((task) => task.status!.err.includes(advice)));
 });
 
-test("a list excludes older managers, but not one without nf_tables", async (t) => {
+test("a list excludes Docker's managers, but not one without nf_tables", async (t) => {
   const cluster = await TestCluster.start(t, 1);
   const { store } = cluster.manager;
-  const manager = (labels: Record<string, string>) =>
+  const manager = (labels?: Record<string, string>) =>
     Node.fromPartial({
       id: "other",
-      description: { hostname: "other", engine: { labels } },
+      description: { hostname: "other", engine: labels ? { labels } : { engineVersion: "28.5.2" } },
       spec: { desiredRole: NodeRole.MANAGER },
     });
-  await store.update((tx) => tx.create("node", manager(OLDER_AGENT)));
+  await store.update((tx) => tx.create("node", manager()));
   const create = () => cluster.createService(database({ [FROM]: "none" }));
-  await refusedAs(t, create(), FAILED_PRECONDITION, /upgrade other first$/);
+  await refusedAs(t, create(), FAILED_PRECONDITION, /on other first$/);
   await store.update((tx) => tx.update("node", { ...manager(WITHOUT_NFTABLES), meta: tx.get("node", "other")!.meta }));
   await create();
-  t.throws(() => store.view((read) => checkPromotion(read, manager(OLDER_AGENT), FEATURES)), {
-    message: /ignore the label tswarm.allow-from of service db/,
+  t.throws(() => store.view((read) => checkPromotion(read, manager(), FEATURES)), {
+    message: /service db uses the label tswarm.allow-from/,
   });
-  const ignored = store.view((read) => ignoredSettings(read, FEATURES, { features: [], nodeIds: [nodeId(1)] }));
-  t.like(ignored, [{ serviceName: "db", what: "the label tswarm.allow-from" }]);
 });

@@ -1,22 +1,14 @@
 /** Tests how the managers keep host names and `host-gateway` from the nodes that would take their list for `none`. */
 import { status } from "@grpc/grpc-js";
 import test from "ava";
-import {
-  ControlService,
-  UpdateServiceRequest_Rollback as Rollback,
-} from "../../../src/api/generated/docker/swarmkit/v1/control.js";
-import { Node } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
-import { NodeRole } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { OneOffTasksService } from "../../../src/api/generated/tswarm/v1/one_off.js";
-import { featuresOf } from "../../../src/cli/upgrade/releases.js";
-import { ignoredSettings } from "../../../src/manager/features/cluster/downgrades/ignored-settings.js";
+import { dockerLimitsOf } from "../../../src/manager/docker-guards/feature-use.js";
 import { FEATURES } from "../../../src/manager/features.js";
-import { checkPromotion, dockerLimitsOf } from "../../../src/manager/mixed-versions/feature-use.js";
 import { evictionReason } from "../../../src/manager/task-rules/eviction.js";
 import { storedList } from "../../../src/model/network/allow-list-labels.js";
 import { readAllowList } from "../../../src/model/network/allow-lists.js";
 import { refusedAs } from "../control/refused-as.js";
-import { nodeId, TestCluster } from "../test-cluster.js";
+import { TestCluster } from "../test-cluster.js";
 import { database, LONG, OF_THIS_RELEASE, report, storeUnchecked, TO, WITHOUT_NAMES } from "./bed.js";
 
 const { FAILED_PRECONDITION } = status;
@@ -46,7 +38,7 @@ for (const [title, list] of Object.entries(LISTS)) {
     await cluster.untilRunning(id, 1);
   });
 
-  test(`with ${title}, pre-start steps and one-off tasks need the capability too`, async (t) => {
+  test(`with ${title}, pre-start steps and one-off tasks need a node that enforces it`, async (t) => {
     const cluster = await TestCluster.start(t, 1);
     const { id } = await cluster.createService(database({ "tswarm.pre-start": "/bin/true", [TO]: list }));
     await cluster.until("the step runs", () => cluster.agents[0]!.tasks.size === 1);
@@ -54,7 +46,7 @@ for (const [title, list] of Object.entries(LISTS)) {
     await stream[Symbol.asyncIterator]().next();
     const tasks = cluster.manager.store.view((read) => read.all("task")).filter(({ serviceId }) => serviceId !== id);
     t.deepEqual(
-      tasks.map((task) => FEATURES.neededBy(task).some(({ name }) => name === "allow-list-names")),
+      tasks.map((task) => FEATURES.neededBy(task).some(({ name }) => name === "allow-lists")),
       [true, true],
     );
   });
@@ -64,38 +56,7 @@ test("what a stored task has in the place of a long list allows nothing", (t) =>
   t.like(readAllowList(TO, storedList(LISTS["a long list"])).entries, [{ addresses: "none" }]);
 });
 
-test("a name excludes managers of 0.6.0, also in a rollback, and is named before a downgrade", async (t) => {
-  const cluster = await TestCluster.start(t, 1);
-  const { store } = cluster.manager;
+test("Docker lacks names", (t) => {
   const named = database({ [TO]: "api.example:443" });
-  const older = Node.fromPartial({
-    id: "other",
-    description: { hostname: "other", engine: { labels: WITHOUT_NAMES } },
-    spec: { desiredRole: NodeRole.MANAGER },
-  });
-  const ignored = () =>
-    store.view((read) =>
-      ignoredSettings(read, FEATURES, { features: featuresOf("0.6.0", "1.0.0"), nodeIds: [nodeId(1)] }),
-    );
-  const promote = () => store.view((read) => checkPromotion(read, older, FEATURES));
-  const { id } = await cluster.createService(named);
-  await cluster.untilRunning(id, 1);
-  t.throws(promote, { message: new RegExp(`would ignore ${SETTING} of service db`) });
-  t.like(ignored(), [{ serviceName: "db", what: SETTING }]);
   t.true(dockerLimitsOf({ spec: named }, FEATURES).some(({ what, isHarmless }) => what === SETTING && !isHarmless));
-  await cluster.updateService(id, () => database({ [TO]: "public:443" }));
-  await cluster.manager.idle();
-  t.notThrows(promote);
-  t.deepEqual(ignored(), []);
-  await store.update((tx) => tx.create("node", older));
-  const refusal = new RegExp(`^${SETTING} needs .* upgrade other first$`);
-  await refusedAs(
-    t,
-    cluster.updateService(id, () => named),
-    FAILED_PRECONDITION,
-    refusal,
-  );
-  const { meta, spec } = store.view((read) => read.get("service", id))!;
-  const request = { serviceId: id, serviceVersion: meta!.version, spec, rollback: Rollback.PREVIOUS };
-  await refusedAs(t, cluster.call(ControlService.updateService, request), FAILED_PRECONDITION, refusal);
 });

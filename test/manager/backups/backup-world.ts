@@ -14,7 +14,7 @@ import {
 import { NodeVolume, type VolumeListRequest } from "../../../src/api/generated/tswarm/v1/volumes.js";
 import { timestampOf } from "../../../src/api/time.js";
 import type { NodeCaller } from "../../../src/manager/access/own-call.js";
-import { BACKUP_MAKERS } from "../../../src/manager/features/storage/backups/feature.js";
+import { BACKUPS as BACKUPS_FEATURE } from "../../../src/manager/features/storage/backups/feature.js";
 import { LeaderBackups } from "../../../src/manager/features/storage/backups/leader-backups.js";
 import { FEATURES } from "../../../src/manager/features.js";
 import { recordRestore, type StateRestore } from "../../../src/manager/state-restore.js";
@@ -96,7 +96,7 @@ export class BackupWorld {
     await this.#endTerm();
     if (load) await store.update(load);
     const pending = { restore: { ...restore, timeMs: clock.now() }, forget: async () => {} };
-    await recordRestore(store, pending, [BACKUP_MAKERS]);
+    await recordRestore(store, pending, [BACKUPS_FEATURE]);
     this.#beginTerm("a");
     await this.settle();
   }

@@ -9,10 +9,10 @@ import {
 } from "../../../src/api/generated/tswarm/v1/backups.js";
 import { verifyWrite } from "../../../src/manager/control/admission.js";
 import { refuseWhileUsed } from "../../../src/manager/control/payloads.js";
+import { checkPromotion } from "../../../src/manager/docker-guards/feature-use.js";
 import { runEvent } from "../../../src/manager/features/storage/backups/backup-events.js";
 import { volumePolicies } from "../../../src/manager/features/storage/backups/policies.js";
 import { FEATURES } from "../../../src/manager/features.js";
-import { checkPromotion } from "../../../src/manager/mixed-versions/feature-use.js";
 import { FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
 import { serviceWrite } from "../service-write.js";
 import { type SpecDraft, specOf } from "../volumes/volume-world.js";
@@ -142,7 +142,7 @@ test("no service gets a target's secret, a target gets no service's, and neither
   t.notThrows(() => store.view((read) => refuseWhileUsed("secret", "key-id", "key", read, FEATURES)));
 });
 
-test("a node of an earlier release makes no backup, and backups and such a manager exclude each other", async (t) => {
+test("a node of an earlier release makes no backup, and backups and a Docker manager exclude each other", async (t) => {
   const world = await BackupWorld.of(t);
   const { store } = world.volumes;
   const engine = { engineVersion: "", plugins: [], labels: { [FEATURES_LABEL]: "volume-pins" } };
@@ -156,11 +156,13 @@ test("a node of an earlier release makes no backup, and backups and such a manag
     /^volume fresh may be created on a node that cannot back it up.*; node b runs/,
   );
   t.deepEqual(await check(world, { ...fresh, task: { placement: { constraints: ["node.id!=b"] } } }), []);
+  const docker = { ...engine, engineVersion: "28.5.2", labels: {} };
+  await world.volumes.changeNode("b", (node) => ({ ...node, description: { ...node.description!, engine: docker } }));
   t.throws(() => store.view((read) => checkPromotion(read, read.get("node", "b")!, FEATURES)), {
-    message: /the backups to target nas/,
+    message: /cannot be a manager while backup target nas exists/,
   });
   await world.volumes.changeNode("b", (node) => ({ ...node, role: NodeRole.MANAGER }));
-  const message = /needs this release of tswarm on all managers; upgrade b first$/;
+  const message = /needs tswarm on all managers, .* on b first$/;
   await t.throwsAsync(world.putTarget({}, true), { message });
   await t.throwsAsync(check(world, { labels: NIGHTLY }, "db"), { message });
 });

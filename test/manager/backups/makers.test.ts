@@ -184,12 +184,3 @@ test("an older node applies the retention only where it did before the upgrade",
   await unname(target, production);
   t.like((await production.start())(), { retention: { last: 2 }, warnings: [] });
 });
-
-test("a target with another cluster's backups needs this release on all managers", async (t) => {
-  const { target } = await withProduction(t);
-  const staging = await target.create();
-  await makeOlder(staging, "c", NodeRole.MANAGER);
-  for (const settings of [{}, { isReadOnly: true }, { isReadOnly: false }, { takesOver: true }]) {
-    await t.throwsAsync(staging.putTarget(settings), { message: /on all managers; upgrade c first$/ });
-  }
-});

@@ -6,8 +6,8 @@ import { ControlService } from "../../../src/api/generated/docker/swarmkit/v1/co
 import { Node } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { EndpointSpec_ResolutionMode as Mode } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole, NodeStatus_State as NodeState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { checkPromotion } from "../../../src/manager/docker-guards/feature-use.js";
 import { FEATURES } from "../../../src/manager/features.js";
-import { checkPromotion } from "../../../src/manager/mixed-versions/feature-use.js";
 import { ALGORITHM_LABEL, DRIVER_LABEL } from "../../../src/model/network/load-balancing.js";
 import { IPVS_AGENT, NFTABLES_AGENT, OLDER_AGENT } from "../../load-balancer-labels.js";
 import { processService, TestCluster } from "../test-cluster.js";

@@ -10,8 +10,8 @@ import {
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { CheckChangesRequest } from "../../../src/api/generated/tswarm/v1/planner.js";
 import { checkChanges } from "../../../src/manager/control/dry-run.js";
+import { checkPromotion } from "../../../src/manager/docker-guards/feature-use.js";
 import { FEATURES } from "../../../src/manager/features.js";
-import { checkPromotion } from "../../../src/manager/mixed-versions/feature-use.js";
 import { DirtyCheck } from "../../../src/manager/orchestrator/dirty.js";
 import { admittedSpec } from "../../../src/manager/serving/docker-leader/checked-writes.js";
 import { PUBLISH_LABEL } from "../../../src/model/ports/publish-label.js";

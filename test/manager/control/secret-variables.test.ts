@@ -7,9 +7,9 @@ import type { ServiceSpec } from "../../../src/api/generated/docker/swarmkit/v1/
 import { SecretReference } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { draftService } from "../../../src/cli/service/spec/create.js";
 import { readServiceUpdate } from "../../../src/cli/service/spec/update.js";
+import { checkPromotion, dockerLimitsOf } from "../../../src/manager/docker-guards/feature-use.js";
 import { stepTask } from "../../../src/manager/features/tasks/pre-start/step-job.js";
 import { FEATURES } from "../../../src/manager/features.js";
-import { checkPromotion, dockerLimitsOf } from "../../../src/manager/mixed-versions/feature-use.js";
 import { restoreRuntime, shownContainer } from "../../../src/model/process/process-container.js";
 import { secretVariablesOf, variableLabels, variableValue } from "../../../src/model/secrets/secret-variables.js";
 import { outcomeOf, placeAll, ready, stateOf, tasks } from "../scheduler/sample-cluster.js";

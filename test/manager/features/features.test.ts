@@ -10,12 +10,13 @@ import type { ServiceSpec } from "../../../src/api/generated/docker/swarmkit/v1/
 import { HistoryService } from "../../../src/api/generated/tswarm/v1/history.js";
 import { CheckChangesRequest, PlannerService } from "../../../src/api/generated/tswarm/v1/planner.js";
 import { type AdmissionStep, WITH_ROLLBACK, type WritePath } from "../../../src/manager/control/hooks.js";
-import { combineFeatures } from "../../../src/manager/feature.js";
+import { checkPromotion, dockerLimitsOf } from "../../../src/manager/docker-guards/feature-use.js";
+import { combineFeatures, type Feature } from "../../../src/manager/feature.js";
 import { FEATURES } from "../../../src/manager/features.js";
-import { checkPromotion, dockerLimitsOf, type FeatureUse } from "../../../src/manager/mixed-versions/feature-use.js";
 import { hasPlugins, neededPlugins } from "../../../src/manager/scheduler/plugins.js";
 import { admittedSpec } from "../../../src/manager/serving/docker-leader/checked-writes.js";
-import { FEATURES_LABEL, LOAD_BALANCER_LABEL } from "../../../src/model/labels/node-labels.js";
+import { enforcesAllowLists, PACKET_FILTER_LABEL } from "../../../src/model/labels/node-labels.js";
+import { AGENT_LABELS } from "../../agent-labels.js";
 import { refusedAs } from "../control/refused-as.js";
 import { writeContext } from "../service-write.js";
 import { type PartialServiceSpec, processService, TestCluster } from "../test-cluster.js";
@@ -38,10 +39,10 @@ test("a feature needs its own files and one line in the list", async (t) => {
   await cluster.manager.idle();
   t.is(await cluster.call(GreetingsService.list, ""), "hello web");
 
-  const older = Node.fromPartial({ description: { hostname: "old", engine: { engineVersion: "0.1.0" } } });
-  t.throws(() => cluster.manager.store.view((read) => checkPromotion(read, older, features)), {
+  const docker = Node.fromPartial({ description: { hostname: "dock", engine: { engineVersion: "28.5.2" } } });
+  t.throws(() => cluster.manager.store.view((read) => checkPromotion(read, docker, features)), {
     message:
-      "node old runs an older tswarm, which would ignore the label tswarm.greeting of service web; upgrade the node first",
+      "node dock runs Docker, and cannot be a manager while service web uses the label tswarm.greeting: Docker greets nobody",
   });
   t.like(dockerLimitsOf(service, features).at(-1), { effect: "Docker greets nobody" });
 });
@@ -49,16 +50,17 @@ test("a feature needs its own files and one line in the list", async (t) => {
 test("a feature declares what the nodes of its tasks must support", (t) => {
   const isGreeted = ({ serviceAnnotations }: Task): boolean => serviceAnnotations?.labels[GREETING_LABEL] !== undefined;
   const task = Task.fromPartial({ serviceAnnotations: { labels: { [GREETING_LABEL]: "hi" } } });
-  const agent = (reported: string) => ({ labels: { [LOAD_BALANCER_LABEL]: "ipvs", [FEATURES_LABEL]: reported } });
-  const takers = (use: Partial<FeatureUse>): boolean[] => {
-    const needed = neededPlugins(task, combineFeatures([...FEATURES.all, { use: { capability: "history", ...use } }]));
-    return [agent("history"), agent("backups"), { engineVersion: "28.5.2" }].map((engine) =>
+  const takers = (feature: Feature): boolean[] => {
+    const needed = neededPlugins(task, combineFeatures([...FEATURES.all, feature]));
+    const withoutFilter = { ...AGENT_LABELS, [PACKET_FILTER_LABEL]: "none" };
+    return [{ labels: AGENT_LABELS }, { labels: withoutFilter }, { engineVersion: "28.5.2" }].map((engine) =>
       hasPlugins(needed, Node.fromPartial({ description: { engine } })),
     );
   };
+  const greetings = { type: "Feature", name: "greetings" } as const;
   t.deepEqual(takers({}), [true, true, true]);
-  t.deepEqual(takers({ byTask: isGreeted }), [true, false, true]);
-  t.deepEqual(takers({ byTask: isGreeted, excludesDocker: true }), [true, false, false]);
+  t.deepEqual(takers({ plugin: (one) => isGreeted(one) && greetings }), [true, true, false]);
+  t.deepEqual(takers({ plugin: () => ({ ...greetings, isOn: enforcesAllowLists }) }), [true, false, false]);
 });
 
 test("a manager runs without any feature", async (t) => {

@@ -55,7 +55,6 @@ function greeter(store: Store): Reconciler {
 export const GREETING: Feature = {
   labels: [serviceLabel(GREETING_LABEL, "the word with which the service is greeted", oneOf("hello", "hi"))],
   use: {
-    capability: "history",
     byService: ({ spec }) =>
       greetingOf(spec) !== undefined && harmful("manager", `the label ${GREETING_LABEL}`, "Docker greets nobody"),
   },

@@ -3,13 +3,13 @@ import test from "ava";
 import type { Get } from "../../../src/agent/network/route-checks/http-get.js";
 import { visit } from "../../../src/agent/network/route-checks/visit.js";
 import { Service, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { dockerLimitsOf } from "../../../src/manager/docker-guards/feature-use.js";
 import { checkRequests } from "../../../src/manager/features/ingress/checks/requests.js";
 import { checkHttpLabels, checkRoutes } from "../../../src/manager/features/ingress/route-checks.js";
 import { replacesForRoutes } from "../../../src/manager/features/ingress/route-claims.js";
 import { routeTable } from "../../../src/manager/features/ingress/route-table.js";
 import { routeWarnings } from "../../../src/manager/features/ingress/route-warnings.js";
 import { FEATURES } from "../../../src/manager/features.js";
-import { dockerLimitsOf } from "../../../src/manager/mixed-versions/feature-use.js";
 import { isHostless } from "../../../src/model/ingress/hostless-checks.js";
 import { serviceWrite } from "../service-write.js";
 import { proxyWorld, routedService } from "./proxy-world.js";
@@ -115,10 +115,10 @@ test("labels that an earlier release has stored keep their tasks, and block no w
   t.false(store.view((read) => replacesForRoutes(read, stored)));
 });
 
-test("its tasks stay off older nodes and Docker's, and only the check is named to Docker", (t) => {
+test("its tasks stay off Docker's nodes, and only the check is named to Docker", (t) => {
   const { spec } = api(CHECKED);
   const task = Task.fromPartial({ serviceAnnotations: spec!.annotations, status: {} });
-  t.deepEqual(FEATURES.neededBy(task), [{ type: "Feature", name: "hostless-checks", excludesDocker: true }]);
+  t.deepEqual(FEATURES.neededBy(task), [{ type: "Feature", name: "the label tswarm.http.check without a host" }]);
   t.deepEqual(
     dockerLimitsOf({ spec }, FEATURES).map(({ what }) => what),
     ["the label tswarm.http.check without a host"],

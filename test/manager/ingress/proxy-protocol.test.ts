@@ -4,8 +4,6 @@ import { Node } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeRole } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { proxyStatuses } from "../../../src/manager/features/ingress/proxy-status.js";
 import { checkAgainstCluster } from "../../../src/manager/features/ingress/settings-checks.js";
-import { FEATURES } from "../../../src/manager/features.js";
-import { checkPromotion } from "../../../src/manager/mixed-versions/feature-use.js";
 import { FEATURES as CAPABILITIES, FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
 import { enabled, proxyWorld, putSettings } from "./proxy-world.js";
 
@@ -21,13 +19,12 @@ test("the senders are refused while an older manager could lead", async (t) => {
   });
 });
 
-test("while there are senders, an older node is not promoted, and its proxy has a problem", async (t) => {
+test("while there are senders, the proxy of an older node has a problem", async (t) => {
   const { store } = await proxyWorld();
   await store.update((tx) => {
     putSettings(tx, SETTINGS);
     tx.create("node", OLDER);
   });
-  t.throws(() => store.view((read) => checkPromotion(read, OLDER, FEATURES)), { message: /the PROXY protocol/ });
   const progress = { isCurrent: true, owesSinceMs: undefined, problem: "", version: "2.6.12" };
   const failing = store.view((read) => proxyStatuses(read, () => progress, 0, [])).filter(({ problem }) => problem);
   t.like(failing, [{ nodeId: "m2", isCurrent: false }]);

@@ -1,15 +1,14 @@
 /** Tests that no manager, proxy or agent of 0.3.0 can ignore the keys of routes that it does not know. */
 import test from "ava";
-import { Node, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
-import { NodeRole, TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { Node } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { NodeRole } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { checkUnderDocker, dockerLimitsOf } from "../../../src/manager/docker-guards/feature-use.js";
 import { setPolicy } from "../../../src/manager/features/ingress/policies.js";
 import { isProxyNode } from "../../../src/manager/features/ingress/proxy-nodes.js";
 import { proxyStatuses } from "../../../src/manager/features/ingress/proxy-status.js";
 import { routeTable } from "../../../src/manager/features/ingress/route-table.js";
 import { ingressSettings, SETTINGS } from "../../../src/manager/features/ingress/settings.js";
 import { FEATURES } from "../../../src/manager/features.js";
-import { checkPromotion, checkUnderOlder, dockerLimitsOf } from "../../../src/manager/mixed-versions/feature-use.js";
-import { neededPlugins } from "../../../src/manager/scheduler/plugins.js";
 import { forReleasedProxy, withTrueWeights } from "../../../src/model/ingress/released-proxy.js";
 import { FEATURES as CAPABILITIES, FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
 import { enabled, proxyWorld, putSettings, routedService } from "./proxy-world.js";
@@ -35,37 +34,31 @@ async function world(values: Values = {}) {
   return { store, policy };
 }
 
-test("the keys are refused while an older manager could lead, and their tasks need a later agent", async (t) => {
+test("the keys are refused while a Docker manager could lead", async (t) => {
   const { store, policy } = await world();
-  await store.update((tx) => tx.create("node", { ...OLDER, role: NodeRole.MANAGER }));
+  const description = { hostname: "m2", engine: { engineVersion: "28.5.2" } };
+  await store.update((tx) => tx.create("node", Node.fromPartial({ id: "m2", role: NodeRole.MANAGER, description })));
+  const before = routed({ allow: "::1" }).spec;
   const check = (values: Values) => () =>
-    store.view((read) =>
-      checkUnderOlder(read, { spec: routed(values).spec!, before: undefined, features: FEATURES }, "n1", false),
-    );
+    store.view((read) => checkUnderDocker(read, { spec: routed(values).spec!, before, features: FEATURES }));
   t.notThrows(check({ allow: "::1", "routes.deny.path": "/deny" }));
-  t.throws(check({ "path-match": "exact" }), { message: /^the label tswarm\.http\.path-match .* upgrade m2 first$/ });
-  t.throws(check({ "routes.x.path": "/x", "routes.x.deny": "false" }), { message: /upgrade m2 first$/ });
-  await policy("default", { compress: "true" });
-  await t.throwsAsync(policy("default", { deny: "true" }), { message: /^the key deny .* upgrade m2 first$/ });
+  t.throws(check({ "path-match": "exact" }), { message: /^the label tswarm\.http\.path-match .* on m2 first$/ });
+  t.throws(check({ "routes.x.path": "/x", "routes.x.deny": "false" }), { message: /on m2 first$/ });
+  await t.throwsAsync(policy("default", { deny: "true" }), { message: /^a policy .* on m2 first$/ });
 
   const denied = routed({ deny: "true" });
-  const task = Task.fromPartial({ serviceAnnotations: denied.spec!.annotations, status: { state: TaskState.NEW } });
-  t.true(neededPlugins(task, FEATURES).some(({ name }) => name === "route-conditions"));
   t.true(dockerLimitsOf(denied, FEATURES).some(({ what }) => what === "the label tswarm.http.deny"));
 });
 
-test("while any policy has such a key, no older node is promoted, and an older leader runs no proxy", async (t) => {
+test("while any policy has such a key, an older leader runs no proxy", async (t) => {
   const { store, policy } = await world();
-  const promote = () => store.view((read) => checkPromotion(read, OLDER, FEATURES));
   const runsProxy = () =>
     store.view((read) =>
       [SETTINGS.all(read)[0]!, ingressSettings(read)].map((one) => isProxyNode(one, read.get("node", "n1"))),
     );
   await policy("closed", { deny: "true" });
-  t.throws(promote, { message: /would ignore the key deny of ingress policy closed/ });
   t.deepEqual(runsProxy(), [false, true]);
   await policy("closed", { compress: "true" }, ["deny"]);
-  t.notThrows(promote);
   t.deepEqual(runsProxy(), [true, true]);
 });
 

@@ -2,14 +2,13 @@
 import test from "ava";
 import { Node, Service, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeRole, TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { checkUnderDocker } from "../../../src/manager/docker-guards/feature-use.js";
 import { changesRoutes, routeTable } from "../../../src/manager/features/ingress/route-table.js";
 import { routeWarnings } from "../../../src/manager/features/ingress/route-warnings.js";
 import { FEATURES } from "../../../src/manager/features.js";
-import { checkUnderOlder } from "../../../src/manager/mixed-versions/feature-use.js";
 import { Scope } from "../../../src/manager/serving/limited/scope.js";
 import { parseHttpRouting } from "../../../src/model/ingress/http-routes.js";
-import { routeCapabilityOf, taskTarget } from "../../../src/model/ingress/http-targets.js";
-import { FEATURES as CAPABILITIES, FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
+import { taskTarget } from "../../../src/model/ingress/http-targets.js";
 import { STACK_LABEL } from "../../../src/model/labels/stack-labels.js";
 import { enabled, proxyWorld, putSettings } from "./proxy-world.js";
 
@@ -107,18 +106,21 @@ test("a limited certificate can neither name a fallback nor offer one", async (t
   t.throws(change({ ...WEB, "fallback-for": "*" }), { message: /cannot change the setting.* of service/ });
 });
 
-test("the labels are refused while an older manager could lead, and their tasks need a later agent", async (t) => {
+test("the labels are refused while a Docker manager could lead", async (t) => {
   const store = await storeWith();
-  const labels = { [FEATURES_LABEL]: CAPABILITIES.filter((name) => name !== "route-fallbacks").join() };
-  const older = { id: "m2", role: NodeRole.MANAGER, description: { hostname: "m2", engine: { labels } } };
-  await store.update((tx) => tx.create("node", Node.fromPartial(older)));
+  const docker = {
+    id: "m2",
+    role: NodeRole.MANAGER,
+    description: { hostname: "m2", engine: { engineVersion: "28.5.2" } },
+  };
+  await store.update((tx) => tx.create("node", Node.fromPartial(docker)));
+  const before = service("web", { ...WEB, compress: "true" }).spec;
   for (const { spec } of [service("web", { ...WEB, fallback: "page" }), page("page", "*")]) {
-    const change = { spec: spec!, before: undefined, features: FEATURES };
-    t.throws(() => store.view((read) => checkUnderOlder(read, change, "n1", false)), {
-      message: /^the label tswarm\.http\.fallback.* upgrade m2 first$/,
+    const change = { spec: spec!, before, features: FEATURES };
+    t.throws(() => store.view((read) => checkUnderDocker(read, change)), {
+      message: /^the label tswarm\.http\.fallback.* on m2 first$/,
     });
     const task = Task.fromPartial({ serviceAnnotations: spec!.annotations, status: { state: TaskState.NEW } });
     t.truthy(taskTarget(task));
-    t.is(routeCapabilityOf(task), "route-fallbacks");
   }
 });

@@ -2,17 +2,17 @@
 import test from "ava";
 import { Node, Secret, Service } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeRole } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { checkUnderDocker } from "../../../src/manager/docker-guards/feature-use.js";
+import { INGRESS } from "../../../src/manager/features/ingress/feature.js";
 import { removePolicy, setPolicy } from "../../../src/manager/features/ingress/policies.js";
 import { isProxyNode } from "../../../src/manager/features/ingress/proxy-nodes.js";
 import { proxyStatuses } from "../../../src/manager/features/ingress/proxy-status.js";
 import { checkRoutes } from "../../../src/manager/features/ingress/route-checks.js";
 import { routeTable } from "../../../src/manager/features/ingress/route-table.js";
 import { routeWarnings } from "../../../src/manager/features/ingress/route-warnings.js";
-import { ROUTE_RULES } from "../../../src/manager/features/ingress/rules-feature.js";
 import { ingressSettings, SETTINGS } from "../../../src/manager/features/ingress/settings.js";
 import { checkAgainstCluster } from "../../../src/manager/features/ingress/settings-checks.js";
 import { FEATURES } from "../../../src/manager/features.js";
-import { checkUnderOlder } from "../../../src/manager/mixed-versions/feature-use.js";
 import { forReleasedProxy, withTrueWeights } from "../../../src/model/ingress/released-proxy.js";
 import { FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
 import { STACK_LABEL, VERSION_LABEL } from "../../../src/model/labels/stack-labels.js";
@@ -245,12 +245,12 @@ test("a policy is refused when it is malformed or would close a route, and stays
     { message: /in use; remove the policy from the labels of service shop first/ },
   );
   t.deepEqual(
-    store.view((read) => ROUTE_RULES.secretUsers!(read, "users")),
+    store.view((read) => INGRESS.secretUsers!(read, "users")),
     ["ingress policy api"],
   );
   const withBadVersion = store.update((tx) => {
     tx.create("secret", secret("users-2", "oops", { [VERSION_LABEL]: "users" }));
-    ROUTE_RULES.checkNewSecret!(tx, "users-2", 0);
+    INGRESS.checkNewSecret!(tx, "users-2", 0);
   });
   await t.throwsAsync(withBadVersion, { message: /^the passwords of ingress policy api: / });
 });
@@ -260,16 +260,24 @@ test("rules and policies wait for all managers", async (t) => {
   await store.update((tx) =>
     tx.create(
       "node",
-      Node.fromPartial({ id: "m2", role: NodeRole.MANAGER, description: { hostname: "m2", engine: OLDER } }),
+      Node.fromPartial({
+        id: "m2",
+        role: NodeRole.MANAGER,
+        description: { hostname: "m2", engine: { engineVersion: "28.5.2" } },
+      }),
     ),
   );
   const check = (values: Values) => () =>
     store.view((read) =>
-      checkUnderOlder(read, { spec: routed("shop", values).spec!, before: undefined, features: FEATURES }, "n1", false),
+      checkUnderDocker(read, {
+        spec: routed("shop", values).spec!,
+        before: routed("shop", {}).spec,
+        features: FEATURES,
+      }),
     );
   t.notThrows(check({}));
-  t.throws(check({ allow: "::1" }), { message: /upgrade m2 first$/ });
-  await t.throwsAsync(policy("default", { compress: "true" }), { message: /upgrade m2 first$/ });
+  t.throws(check({ allow: "::1" }), { message: /on m2 first$/ });
+  await t.throwsAsync(policy("default", { compress: "true" }), { message: /on m2 first$/ });
 });
 
 test("while the default policy restricts access, the stored settings choose no proxy for a leader that ignores it", async (t) => {

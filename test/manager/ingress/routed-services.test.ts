@@ -16,11 +16,11 @@ import {
   NodeStatus_State as NodeState,
   UpdateStatus_UpdateState as UpdateState,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { checkPromotion } from "../../../src/manager/docker-guards/feature-use.js";
 import { routeTable } from "../../../src/manager/features/ingress/route-table.js";
 import { stepJobSpec } from "../../../src/manager/features/tasks/pre-start/step-job.js";
 import { FEATURES } from "../../../src/manager/features.js";
 import { serviceRows } from "../../../src/manager/link/service-rows.js";
-import { checkPromotion } from "../../../src/manager/mixed-versions/feature-use.js";
 import { ActionApplier } from "../../../src/manager/orchestrator/action-applier.js";
 import { taskTarget } from "../../../src/model/ingress/http-targets.js";
 import { FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
@@ -134,24 +134,26 @@ test("what cannot work is refused by name, unless it is stored already", async (
   const { id } = await cluster.createService(routed("web"));
   const removal = () => cluster.call(ControlService.removeNetwork, { networkId: ingressId(cluster), name: "" });
   await refusedAs(t, removal(), FAILED_PRECONDITION, /cannot be removed: service web has HTTP routes over it$/);
-  const older = Node.fromPartial({
+  const docker = Node.fromPartial({
     id: "m2",
-    description: { hostname: "m2", engine: { labels: OLDER_AGENT } },
+    description: { hostname: "m2", engine: { engineVersion: "28.5.2" } },
     spec: {},
   });
-  t.throws(() => store.view((read) => checkPromotion(read, older, FEATURES)), {
-    message: /ignore the label tswarm.http.host of service web/,
+  t.throws(() => store.view((read) => checkPromotion(read, docker, FEATURES)), {
+    message: /service web uses the label tswarm.http.host/,
   });
-  await store.update((tx) => tx.create("node", { ...older, spec: { ...older.spec!, desiredRole: NodeRole.MANAGER } }));
+  await store.update((tx) =>
+    tx.create("node", { ...docker, spec: { ...docker.spec!, desiredRole: NodeRole.MANAGER } }),
+  );
   const second = routed("second", { host: "b.test" });
-  await refusedAs(t, cluster.createService(second), FAILED_PRECONDITION, /on all managers; upgrade m2 first$/);
+  await refusedAs(t, cluster.createService(second), FAILED_PRECONDITION, /on all managers, .* on m2 first$/);
 
   await store.update((tx) =>
     tx.update("service", { ...tx.get("service", id)!, spec: routed("web", { port: "none" }) }),
   );
   await cluster.updateService(id, (spec) => ({ ...spec, mode: { $case: "replicated", value: { replicas: 0 } } }));
   await removal();
-  await store.update((tx) => tx.remove("node", older.id));
+  await store.update((tx) => tx.remove("node", docker.id));
   await refusedAs(
     t,
     cluster.createService(second),

@@ -9,11 +9,11 @@ import {
   TaskState,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { DnsSettings, type IngressSettings } from "../../../src/api/generated/tswarm/v1/ingress.js";
+import { checkPromotion } from "../../../src/manager/docker-guards/feature-use.js";
 import { checkProxyPorts } from "../../../src/manager/features/ingress/proxy-ports.js";
 import { proxyStatuses } from "../../../src/manager/features/ingress/proxy-status.js";
 import { checkAgainstCluster, checkedSettings } from "../../../src/manager/features/ingress/settings-checks.js";
 import { FEATURES } from "../../../src/manager/features.js";
-import { checkPromotion } from "../../../src/manager/mixed-versions/feature-use.js";
 import { FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
 import { selfSignedCertificate } from "../../../src/security/pki/self-signed.js";
 import type { Store } from "../../../src/store/store.js";
@@ -201,22 +201,13 @@ test("a clash that came about all the same is the problem of the nodes that it c
   t.deepEqual(await problems(MESH), many(2, "service traefik publishes port 443 in the routing mesh"));
 });
 
-test("neither an older node nor one of Docker's is promoted while the ingress is enabled", async (t) => {
-  for (const version of ["0.1.0", "28.5.2"]) {
-    const promote = async (...setups: readonly Setup[]) =>
-      (await storeWith(withEngine(version, NodeRole.WORKER), ...setups)).view((read) =>
-        checkPromotion(read, read.get("node", "n3")!, FEATURES),
-      );
-    await t.notThrowsAsync(promote());
-    await t.throwsAsync(promote(on), { message: /^node h3 runs .*the HTTPS proxy/ });
-  }
-});
-
-test("a node that lacks DNS-01 is not promoted while there is a DNS provider", async (t) => {
-  const store = await storeWith(withoutRouteRules, (tx) => putSettings(tx, enabled(dns())));
-  t.throws(() => store.view((read) => checkPromotion(read, read.get("node", "n3")!, FEATURES)), {
-    message: /would ignore the DNS provider/,
-  });
+test("none of Docker's nodes is promoted while the ingress is enabled", async (t) => {
+  const promote = async (...setups: readonly Setup[]) =>
+    (await storeWith(withEngine("28.5.2", NodeRole.WORKER), ...setups)).view((read) =>
+      checkPromotion(read, read.get("node", "n3")!, FEATURES),
+    );
+  await t.notThrowsAsync(promote());
+  await t.throwsAsync(promote(on), { message: /^node h3 runs .*the HTTPS proxy/ });
 });
 
 test("an example address is refused when it is new to Let's Encrypt", async (t) => {

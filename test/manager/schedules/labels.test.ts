@@ -4,10 +4,10 @@ import { Node, Service } from "../../../src/api/generated/docker/swarmkit/v1/obj
 import type { ServiceSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole, TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { SchedulesService } from "../../../src/api/generated/tswarm/v1/schedules.js";
+import { checkPromotion } from "../../../src/manager/docker-guards/feature-use.js";
 import { checkScheduleLabels } from "../../../src/manager/features/tasks/schedules/schedule-checks.js";
 import { wantedSchedule } from "../../../src/manager/features/tasks/schedules/wanted-schedule.js";
 import { FEATURES } from "../../../src/manager/features.js";
-import { checkPromotion } from "../../../src/manager/mixed-versions/feature-use.js";
 import { admit } from "../admitted-nodes.js";
 import { nodeId, TestCluster } from "../test-cluster.js";
 import { EVERY_10S, Job, jobSpec, type Labels, NO_RESTART } from "./job.js";

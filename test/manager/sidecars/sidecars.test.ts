@@ -5,9 +5,9 @@ import type { ServiceSpec } from "../../../src/api/generated/docker/swarmkit/v1/
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { draftService } from "../../../src/cli/service/spec/create.js";
 import { readServiceUpdate } from "../../../src/cli/service/spec/update.js";
+import { checkPromotion, dockerLimitsOf } from "../../../src/manager/docker-guards/feature-use.js";
 import { newPin, PINS } from "../../../src/manager/features/storage/volumes/records.js";
 import { FEATURES } from "../../../src/manager/features.js";
-import { checkPromotion, dockerLimitsOf } from "../../../src/manager/mixed-versions/feature-use.js";
 import { hasPlugins, neededPlugins } from "../../../src/manager/scheduler/plugins.js";
 import { FEATURES_LABEL, LOAD_BALANCER_LABEL } from "../../../src/model/labels/node-labels.js";
 import { NETWORK_OF_LABEL, ownerTaskId } from "../../../src/model/sidecars.js";

@@ -9,8 +9,8 @@ import {
   TaskState,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { VolumeMove_Phase as Phase } from "../../../src/api/generated/tswarm/v1/volume_pins.js";
+import { checkPromotion } from "../../../src/manager/docker-guards/feature-use.js";
 import { FEATURES } from "../../../src/manager/features.js";
-import { checkPromotion } from "../../../src/manager/mixed-versions/feature-use.js";
 import { StatusError } from "../../../src/rpc/status-error.js";
 import { on, type SpecDraft, VolumeWorld } from "./volume-world.js";
 
@@ -253,16 +253,17 @@ test("an unknown volume is refused, and leaves no pin", async (t) => {
   t.is(world.pin(), undefined);
 });
 
-test("during a move, nothing else may change the pin, and no older node may become a manager", async (t) => {
+test("during a move, nothing else may change the pin, and none of Docker's nodes may become a manager", async (t) => {
   const world = await withDatabase(t);
   world.onStep = () => false;
   const record = await move(world);
   t.is((await move(world))().id, record().id);
   await t.throwsAsync(move(world, "c"), { message: /^volume data is moving to node b/ });
   await t.throwsAsync(world.volumes.pins.unpin("data"), { message: /^volume data is moving/ });
-  await outdated(world, "c");
+  const engine = { engineVersion: "28.5.2", labels: {}, plugins: [] };
+  await world.volumes.changeNode("c", (node) => ({ ...node, description: { ...node.description!, engine } }));
   t.throws(() => world.store.view((read) => checkPromotion(read, read.get("node", "c")!, FEATURES)), {
-    message: "node c runs an older tswarm, which would ignore the move of volume data; upgrade the node first",
+    message: "node c runs Docker, and cannot be a manager while volume data is moving",
   });
 });
 

@@ -201,7 +201,7 @@ for (const [draft, message] of [
   });
 }
 
-test("at-most-one is refused while a manager would ignore it, unless the service has it already", async (t) => {
+test("at-most-one is refused while a manager may ignore it, unless the service has it already", async (t) => {
   const world = await VolumeWorld.of(t);
   const draft = { labels: { "tswarm.at-most-one": "true" } };
   await world.deploy("db", draft);
@@ -212,7 +212,7 @@ test("at-most-one is refused while a manager would ignore it, unless the service
   }));
   await t.notThrowsAsync(check(world, "db", draft));
   await t.throwsAsync(check(world, "new", draft), {
-    message: "the label tswarm.at-most-one=true needs this release of tswarm on all managers; upgrade b first",
+    message: /^the label tswarm.at-most-one=true needs tswarm on all managers, and it is not known yet what runs on b;/,
   });
 });
 

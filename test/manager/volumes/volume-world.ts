@@ -40,7 +40,6 @@ import { ConstraintEnforcer } from "../../../src/manager/scheduler/constraint-en
 import { Rebalancer } from "../../../src/manager/scheduler/rebalancer.js";
 import { Scheduler } from "../../../src/manager/scheduler/scheduler.js";
 import { hasEnded, isWanted, stateOf, statusAt } from "../../../src/manager/task-rules/task-life.js";
-import { FEATURES as CAPABILITIES, FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
 import { EXISTING_VOLUMES_LABEL } from "../../../src/model/labels/task-label.js";
 import { NETWORK_OF_LABEL, ownerTaskId } from "../../../src/model/sidecars.js";
 import { foreseenWaits } from "../../../src/model/status/sentence-facts.js";
@@ -49,6 +48,7 @@ import { StatusError } from "../../../src/rpc/status-error.js";
 import type { CallerIdentity } from "../../../src/security/identity.js";
 import { MemoryProposer } from "../../../src/store/proposer.js";
 import { Store } from "../../../src/store/store.js";
+import { AGENT_LABELS } from "../../agent-labels.js";
 import { ManualClock, seededBytes } from "../manual-clock.js";
 import { writeContext } from "../service-write.js";
 
@@ -133,7 +133,7 @@ export class VolumeWorld {
     const description = {
       hostname: id,
       resources: { nanoCpus: 4e9, memoryBytes: 2 ** 30 },
-      engine: { labels: { [FEATURES_LABEL]: CAPABILITIES.join() } },
+      engine: { labels: AGENT_LABELS },
     };
     this.disks.set(id, new Map());
     const node = Node.fromPartial({ id, description, spec: {}, status: { state: NodeState.READY } });

@@ -2,8 +2,8 @@ import test from "ava";
 import { Network } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { ServiceSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { Mount_Type as MountType } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { dockerLimitsOf } from "../../../src/manager/docker-guards/feature-use.js";
 import { FEATURES } from "../../../src/manager/features.js";
-import { dockerLimitsOf } from "../../../src/manager/mixed-versions/feature-use.js";
 import { type DockerLimit, networkLimits } from "../../../src/model/docker/docker-limits.js";
 
 type Labels = Readonly<Record<string, string>>;

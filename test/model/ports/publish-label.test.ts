@@ -7,8 +7,8 @@ import {
   PortConfig_Protocol as Protocol,
   PortConfig_PublishMode as PublishMode,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { dockerLimitsOf } from "../../../src/manager/docker-guards/feature-use.js";
 import { FEATURES } from "../../../src/manager/features.js";
-import { dockerLimitsOf } from "../../../src/manager/mixed-versions/feature-use.js";
 import { serviceRow, serviceRowOfTask } from "../../../src/model/network/service-row.js";
 import { PUBLISH_LABEL, publishesAlike, readRestriction, writeLabel } from "../../../src/model/ports/publish-label.js";
 import { openingWarnings, unaskedOpening } from "../../../src/model/ports/publish-opening.js";

@@ -1,22 +1,32 @@
 /** HTTP routes to services, served by a proxy on the nodes, and their certificates. */
 
+import type { ServiceSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import { IngressService } from "../../../api/generated/tswarm/v1/ingress.js";
-import { HTTP_ROUTES } from "../../../model/docker/docker-limits.js";
+import { type DockerLimit, HTTP_ROUTES, harmful } from "../../../model/docker/docker-limits.js";
 import { hostlessCheck } from "../../../model/ingress/hostless-checks.js";
 import { HTTP_LABELS } from "../../../model/ingress/http-labels.js";
-import { hasHostlessCheck, serviceRouting } from "../../../model/ingress/http-routes.js";
-import { routeCapabilityOf } from "../../../model/ingress/http-targets.js";
-import { hostnameOf } from "../../calls/names.js";
-import { CHOSEN, WITH_ROLLBACK } from "../../control/hooks.js";
+import {
+  allowNoneWarnings,
+  conditionLabel,
+  fallbackLabel,
+  hasHostlessCheck,
+  needsRouteRules,
+  serviceRouting,
+} from "../../../model/ingress/http-routes.js";
+import { hostnameOf, serviceName } from "../../calls/names.js";
+import { CHOSEN, type DryRun, WITH_ROLLBACK } from "../../control/hooks.js";
 import type { Feature } from "../../feature.js";
+import { checkDnsSecretRemoval, checkNoDnsSecret } from "./certificates/dns-settings.js";
 import { CERTIFICATE_KINDS } from "./certificates/records.js";
 import { withoutSealingKey } from "./certificates/sealed-keys.js";
 import { checkNewSecret, routesUsing } from "./certificates/secret-use.js";
-import { ingressEvent, openingEvents } from "./ingress-events.js";
+import { ingressEvent, openingEvents, policyEvent } from "./ingress-events.js";
 import { addIngress } from "./ingress-series.js";
 import { LeaderIngress } from "./leader-ingress.js";
 import { releaseLeftRoutes } from "./left-routes.js";
 import { openedRoutes } from "./opened-routes.js";
+import { checkNewPasswords, passwordUsers } from "./password-secrets.js";
+import { POLICIES } from "./policy-records.js";
 import { isProxied, PROXY_NODES } from "./proxy-nodes.js";
 import { checkProxyPorts } from "./proxy-ports.js";
 import { checkHttpLabels, checkNetworkRemoval, checkRoutes, reviewRoutes } from "./route-checks.js";
@@ -31,18 +41,9 @@ export const INGRESS: Feature<LeaderIngress> = {
   labels: HTTP_LABELS,
   checkSpec: checkHttpLabels,
   use: {
-    capability: "http-routes",
-    // An older agent would neither open the port to the proxies, nor tell them of the task.
-    byTask: (task) => routeCapabilityOf(task) === "http-routes",
-    byService: ({ spec }) => serviceRouting(spec) && !hasHostlessCheck(spec?.annotations?.labels) && HTTP_ROUTES,
-    *byCluster(read) {
-      if (!ingressSettings(read).isEnabled) return;
-      yield {
-        what: "the HTTPS proxy",
-        underDocker: "the HTTPS proxy is enabled: a Docker leader renews no certificates",
-        remedy: 'run "tsctl ingress disable"',
-      };
-    },
+    byService: ({ spec }) => routeLimits(spec),
+    byCluster: (read) =>
+      ingressSettings(read).isEnabled ? ["the HTTPS proxy is enabled: a Docker leader renews no certificates"] : [],
     *onReturn({ worker, ingress }) {
       if (!worker && ingress?.settings?.isEnabled) yield { subject: "cluster", text: ENABLED, isRefusal: true };
       if (!ingress?.proxies.some(({ nodeId }) => nodeId === worker?.id)) return;
@@ -59,17 +60,25 @@ export const INGRESS: Feature<LeaderIngress> = {
         return service;
       },
     },
+    { paths: WITH_ROLLBACK, verify: ({ spec }, read) => checkNoDnsSecret(read, spec) },
   ],
-  reviewDryRun: reviewRoutes,
+  reviewDryRun: (run) => [...reviewRoutes(run), ...closedRouteWarnings(run)],
   openings: (changes, tx) => openingEvents(openedRoutes(changes, tx)),
   removeService(tx, { id, spec }) {
     forgetClaims(tx, id);
     if (serviceRouting(spec)) releaseLeftRoutes(tx, id);
   },
   checkNetworkRemoval,
-  checkNewSecret,
+  checkNewSecret(read, name, nowMs) {
+    checkNewSecret(read, name, nowMs);
+    checkNewPasswords(read, name);
+  },
   checkResentSecret: refuseReplacedSecret,
-  secretUsers: routesUsing,
+  secretUsers: (read, name) => [
+    ...routesUsing(read, name),
+    ...passwordUsers(read, name),
+    ...checkDnsSecretRemoval(read, name),
+  ],
   hiddenKinds: CERTIFICATE_KINDS,
   shownCluster: withoutSealingKey,
   tasks: {
@@ -88,9 +97,29 @@ export const INGRESS: Feature<LeaderIngress> = {
       onLeader: (leader) => leader.service(),
     },
   ],
-  events: ({ object, previous }) => {
+  events: ({ object, previous, action }) => {
+    if (object.kind === POLICIES.kind)
+      return policyEvent(previous && POLICIES.of(previous), POLICIES.of(object), action === "remove");
     if (object.kind !== SETTINGS.kind) return undefined;
     return ingressEvent(previous && withoutGuard(SETTINGS.of(previous)), withoutGuard(SETTINGS.of(object)));
   },
   metrics: (page, store, leader) => leader && store.view((read) => addIngress(page, leader.status(), read, Date.now())),
 };
+
+function routeLimits(spec: ServiceSpec | undefined): readonly DockerLimit[] {
+  const labels = spec?.annotations?.labels;
+  const settings = [
+    ...(serviceRouting(spec) && !hasHostlessCheck(labels) ? [HTTP_ROUTES.what] : []),
+    ...(needsRouteRules(labels) ? ["a route with more than a host, a path and a port"] : []),
+    ...[conditionLabel(labels), fallbackLabel(labels)].flatMap((label) => (label ? `the label ${label}` : [])),
+  ];
+  return settings.map((what) => harmful("node", what, HTTP_ROUTES.effect));
+}
+
+function closedRouteWarnings({ writes }: DryRun): readonly string[] {
+  return writes.flatMap(({ spec, stored }) =>
+    allowNoneWarnings(spec.annotations?.labels, stored?.spec?.annotations?.labels).map(
+      (text) => `service ${serviceName({ spec })}: ${text}`,
+    ),
+  );
+}

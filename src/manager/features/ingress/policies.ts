@@ -11,14 +11,13 @@ import {
   SETTING_KEYS,
   settingProblem,
 } from "../../../model/ingress/http-settings.js";
-import { isConditionKey } from "../../../model/ingress/route-conditions.js";
 import { quoted } from "../../../model/labels/label-faults.js";
 import { netmaskMistake } from "../../../model/network/netmasks.js";
 import { isNear } from "../../../model/text/is-near.js";
 import { failedPrecondition, invalidArgument, notFound } from "../../../rpc/status-error.js";
 import type { StoreReader } from "../../../store/tables.js";
 import { serviceName } from "../../calls/names.js";
-import { checkManagers } from "../../mixed-versions/manager-support.js";
+import { checkManagers } from "../../docker-guards/docker-managers.js";
 import { addExtension, type RecordWriter } from "../../resource-records.js";
 import { POLICIES } from "./policy-records.js";
 import { routedServices } from "./route-claims.js";
@@ -40,7 +39,7 @@ export function setPolicy(
       `${quoted(name)} is not a valid policy name; use up to 64 letters, digits, - and _, but not "${NONE}"`,
     );
   }
-  checkManagers(tx, selfId, "route-rules", "a policy");
+  checkManagers(tx, selfId, "a policy");
   const refuse = (problem: string) => invalidArgument(`policy ${name}: ${problem}`);
   const before = POLICIES.get(tx, name);
   if (!before && POLICIES.all(tx).length >= MAX_POLICIES)
@@ -55,7 +54,6 @@ export function setPolicy(
     const isNewList = (key === "allow" || key === "listen") && text !== before?.settings[key];
     const problem = (isNewList && netmaskMistake(text)) || settingProblem(key, text);
     if (problem) throw refuse(`${key.slice(0, 80)}: ${problem}`);
-    if (isConditionKey(key)) checkManagers(tx, selfId, "route-conditions", `the key ${key}`);
     settings.set(canonicalKey(key), text);
   }
   const policy = { name, settings: Object.fromEntries([...settings].sort()) };

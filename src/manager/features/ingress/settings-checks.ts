@@ -10,7 +10,7 @@ import { netmaskMistake } from "../../../model/network/netmasks.js";
 import { failedPrecondition, invalidArgument } from "../../../rpc/status-error.js";
 import type { StoreReader } from "../../../store/tables.js";
 import { hostnameOf } from "../../calls/names.js";
-import { checkManagers } from "../../mixed-versions/manager-support.js";
+import { checkManagers } from "../../docker-guards/docker-managers.js";
 import { checkedLogSettings } from "./access-log.js";
 import { checkDnsSecret, checkedDns } from "./certificates/dns-settings.js";
 import { isProxyNode } from "./proxy-nodes.js";
@@ -82,22 +82,21 @@ export function checkAgainstCluster(read: StoreReader, settings: IngressSettings
   const refusal = contactRefusal(settings, before);
   if (refusal) throw invalidArgument(`${refusal}: give your own with --email`);
   if (settings.dns) {
-    if (!before.dns) checkManagers(read, selfId, "route-rules", "DNS-01");
+    if (!before.dns) checkManagers(read, selfId, "DNS-01");
     checkDnsSecret(read, settings.dns);
   }
-  if (settings.proxyProtocol && !before.proxyProtocol)
-    checkManagers(read, selfId, "proxy-protocol", "the PROXY protocol");
+  if (settings.proxyProtocol && !before.proxyProtocol) checkManagers(read, selfId, "the PROXY protocol");
   if (before.trustedProxies.length > 0 && settings.trustedProxies.length === 0) checkNoneNeedsTrust(read);
   if (!settings.isEnabled) return;
   if (!before.isEnabled) {
-    checkManagers(read, selfId, "http-routes", "the HTTPS proxy");
+    checkManagers(read, selfId, "the HTTPS proxy");
     if (!read.all("network").some(({ spec }) => spec?.ingress)) {
       throw failedPrecondition(
         'the HTTPS proxy needs the ingress network; to create the network, run "tsctl network create --ingress ingress"',
       );
     }
   }
-  if (settings.logsAccess && !before.logsAccess) checkManagers(read, selfId, "route-rules", "the access log");
+  if (settings.logsAccess && !before.logsAccess) checkManagers(read, selfId, "the access log");
   const hasProxies = (one: IngressSettings) => read.all("node").some((node) => isProxyNode(one, node));
   if (hasProxies(before) && !hasProxies(settings)) {
     throw failedPrecondition(

@@ -2,7 +2,6 @@
 import { DowngradesService } from "../../../../api/generated/tswarm/v1/downgrades.js";
 import { unaryService } from "../../../calls/unary-service.js";
 import type { Feature } from "../../../feature.js";
-import { ignoredSettings } from "./ignored-settings.js";
 
 export const DOWNGRADES: Feature = {
   rpcs: [
@@ -12,9 +11,7 @@ export const DOWNGRADES: Feature = {
       reads: ["check"],
       onLeader: (_, context) =>
         unaryService(DowngradesService, context, {
-          check: async (request) => ({
-            settings: context.store.view((read) => ignoredSettings(read, context.features, request)),
-          }),
+          check: async () => ({ settings: [] }),
         }),
     },
   ],

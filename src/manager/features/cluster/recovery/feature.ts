@@ -25,14 +25,9 @@ import { SurvivorCalls } from "./survivor-calls.js";
 export const RECOVERY: Feature = {
   labels: [internalLabel(SERVICE_DIGEST_LABEL, "service"), internalLabel(SENT_WHILE_HELD_LABEL, "service")],
   use: {
-    capability: "recovery-holds",
-    // An older leader would replace the held tasks, and start services on outdated copies.
+    // A Docker leader would replace the held tasks, and start services on outdated copies.
     byCluster: (read) =>
-      (recoveryOf(read)?.services ?? []).slice(0, 1).map(({ name }) => ({
-        what: `the hold that keeps service ${name} unchanged since the cluster was recovered`,
-        underDocker: `service ${name} is held since a recovery`,
-        remedy: 'settle what "tsctl why" lists',
-      })),
+      (recoveryOf(read)?.services ?? []).slice(0, 1).map(({ name }) => `service ${name} is held since a recovery`),
   },
   amendment: RECOVERY_AMENDMENT,
   tasks: { ownsTasks: isHeld },

@@ -12,15 +12,11 @@ import { CHOSEN, type ServiceWrite } from "../../../control/hooks.js";
 import type { Feature } from "../../../feature.js";
 import { isRehearsal, rehearsalId } from "../../../state-restore.js";
 
-const USE = {
-  what: "the limits of a rehearsal",
-  underDocker: "the cluster is a rehearsal: Docker would not isolate its tasks",
-  remedy: "restore on a host with the older release instead",
-};
+const UNDER_DOCKER = "the cluster is a rehearsal: Docker would not isolate its tasks";
 
 export const REHEARSAL: Feature = {
   labels: REHEARSAL_LABELS,
-  use: { capability: "rehearsal", byCluster: (read) => (isRehearsal(read) ? [USE] : []) },
+  use: { byCluster: (read) => (isRehearsal(read) ? [UNDER_DOCKER] : []) },
   admission: [{ paths: CHOSEN, check: checkAllowance }],
   checkCluster(_read, spec, before) {
     if (rehearsedClusterId(spec) === rehearsedClusterId(before)) return;

@@ -1,7 +1,6 @@
 /** Images that the cluster keeps itself, so that no registry is needed. docs/design/cluster-images.md explains the design. */
 import { ClusterImagesService, ImageContentService } from "../../../../api/generated/tswarm/v1/cluster_images.js";
 import { CLUSTER_IMAGE } from "../../../../model/docker/docker-limits.js";
-import { clusterImagesOfTask } from "../../../../model/images/cluster-images.js";
 import type { Feature } from "../../../feature.js";
 import { refuseMissingImage, withImagePlatform } from "./admission.js";
 import { BlobReplicator } from "./blob-replicator.js";
@@ -13,9 +12,6 @@ import { contentService, uploadHandler } from "./transfers.js";
 
 export const CLUSTER_IMAGES: Feature<BlobReplicator> = {
   use: {
-    capability: "cluster-images",
-    // An older agent would look for a registry.
-    byTask: ({ spec }) => clusterImagesOfTask(spec).length > 0,
     byService: ({ spec }) => referencesOf(spec).length > 0 && CLUSTER_IMAGE,
   },
   admission: [

@@ -17,8 +17,8 @@ import type { Cause } from "../../../../store/cause.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import { serviceName } from "../../../calls/names.js";
 import { unaryService } from "../../../calls/unary-service.js";
+import { checkManagers } from "../../../docker-guards/docker-managers.js";
 import type { FeatureContext } from "../../../feature.js";
-import { checkManagers } from "../../../mixed-versions/manager-support.js";
 import type { RecordWriter } from "../../../resource-records.js";
 import type { BlobReplicator } from "./blob-replicator.js";
 import { bytesOf, type Place } from "./copy-plan.js";
@@ -72,7 +72,7 @@ async function prepare(
 ): Promise<readonly string[]> {
   await store.update((tx) => {
     checkPush(push, IMAGES.all(tx));
-    checkManagers(tx, nodeId, "cluster-images", CLUSTER_IMAGE.what);
+    checkManagers(tx, nodeId, CLUSTER_IMAGE.what);
     checkNameCount(tx, storedName(push.name));
     replicator.updateHolders(tx);
     if (replicator.where(tx).holders.length === 0)

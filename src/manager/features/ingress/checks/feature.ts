@@ -1,4 +1,4 @@
-/** Route checks. They need no label, and an older leader or agent cannot read the one that changes them. */
+/** Route checks. They need no label, unless the service has no route. */
 
 import type { Node, Task } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import { harmful } from "../../../../model/docker/docker-limits.js";
@@ -6,9 +6,9 @@ import { baselineOf } from "../../../../model/ingress/baseline.js";
 import { inheritedResult } from "../../../../model/ingress/check-history.js";
 import { resultsLabel } from "../../../../model/ingress/check-results.js";
 import { hostlessCheck } from "../../../../model/ingress/hostless-checks.js";
-import { checkLabel } from "../../../../model/ingress/http-routes.js";
-import { routeCapabilityOf, taskTarget } from "../../../../model/ingress/http-targets.js";
-import { hasFeature } from "../../../../model/labels/node-labels.js";
+import { checkLabel, HTTP_CHECK_LABEL, hasHostlessCheck } from "../../../../model/ingress/http-routes.js";
+import { taskTarget } from "../../../../model/ingress/http-targets.js";
+import { isTswarmAgent } from "../../../../model/labels/node-labels.js";
 import { stackOf } from "../../../../model/labels/stack-labels.js";
 import { CHECK_RESULTS_LABEL } from "../../../../model/labels/task-label.js";
 import type { StoreReader } from "../../../../store/tables.js";
@@ -19,23 +19,25 @@ import { routeTable } from "../route-table.js";
 import { ingressSettings } from "../settings.js";
 import { checkRequests } from "./requests.js";
 
+const UNCHECKED = harmful("node", `the label ${HTTP_CHECK_LABEL} without a host`, "Docker asks no task for a page");
+const HOSTLESS_CHECKS = { type: "Feature", name: UNCHECKED.what } as const;
+
 export const ROUTE_CHECKS: Feature = {
   use: {
-    capability: "route-checks",
-    byTask: (task) => routeCapabilityOf(task) === "route-checks",
     byService({ spec }) {
+      if (hasHostlessCheck(spec?.annotations?.labels)) return UNCHECKED;
       const label = checkLabel(spec?.annotations?.labels);
       return label !== undefined && harmful("node", `the label ${label}`, "Docker routes no HTTP requests to tasks");
     },
-    // An older leader routes nothing to the service, and other services would get the requests that it protects.
-    guardsRollback: true,
   },
+  plugin: (task) =>
+    taskTarget(task) !== undefined && hasHostlessCheck(task.serviceAnnotations?.labels) && HOSTLESS_CHECKS,
   tasks: { firstCheckResults },
 };
 
 function firstCheckResults(read: StoreReader, task: Task, node: Node): Readonly<Record<string, string>> | undefined {
   const service = taskTarget(task) && read.get("service", task.serviceId);
-  if (!service || !hasFeature(node.description, "route-checks")) return undefined;
+  if (!service || !isTswarmAgent(node.description)) return undefined;
   if (!ingressSettings(read).isEnabled && !hostlessCheck(service.spec)) return undefined;
   // If another service holds a route, the node's first row corrects this.
   const requests = checkRequests([service], routeTable(read, [service]).routes).get(service.id) ?? [];

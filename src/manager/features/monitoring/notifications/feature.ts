@@ -9,6 +9,7 @@ import { isRehearsal } from "../../../state-restore.js";
 import { Checker } from "./checker.js";
 import { Delivery } from "./delivery.js";
 import { STATE_KINDS, TARGETS } from "./records.js";
+import { announcer } from "./release-announcer.js";
 import { Sender } from "./sender.js";
 import { targetsService } from "./targets-service.js";
 
@@ -20,13 +21,7 @@ interface Leader extends LeaderPart {
 
 export const NOTIFICATIONS: Feature<Leader> = {
   use: {
-    capability: "notifications",
-    byCluster: (read) =>
-      TARGETS.all(read).map(({ name }) => ({
-        what: `notification target ${name}`,
-        underDocker: `notification target ${name} exists: ${UNDER_DOCKER}`,
-        remedy: `run "tsctl notify rm ${name}"`,
-      })),
+    byCluster: (read) => TARGETS.all(read).map(({ name }) => `notification target ${name} exists: ${UNDER_DOCKER}`),
     onReturn: ({ worker, notifications = [] }) =>
       (worker ? [] : notifications).map(({ name }) => ({
         subject: `notification target ${name}`,
@@ -48,18 +43,20 @@ export const NOTIFICATIONS: Feature<Leader> = {
     const sender = new Sender(context, delivery, (read) => checker.whyNoHeartbeat(read));
     // Each has a loop of its own, because one waits for nodes and the other for servers.
     const loops = [checker, sender].map((one) => new ControlLoop(store, store.clock, [one], log));
+    const announcements = new ControlLoop(store, store.clock, [announcer(context)], log);
     return {
       service: targetsService(context, sender, delivery),
       start() {
+        announcements.start();
         if (store.view(isRehearsal)) return;
         for (const loop of loops) loop.start();
       },
       async idle() {
-        for (const loop of loops) await loop.idle();
+        for (const loop of [announcements, ...loops]) await loop.idle();
       },
       async stop() {
         delivery.stop();
-        await Promise.all(loops.map((loop) => loop.stop()));
+        await Promise.all([announcements, ...loops].map((loop) => loop.stop()));
       },
     };
   },

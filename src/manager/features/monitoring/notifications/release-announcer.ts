@@ -4,8 +4,8 @@ import type { Release } from "../../../../api/generated/tswarm/v1/releases.js";
 import { compareTimes, timestampMs } from "../../../../api/time.js";
 import { newObjectId } from "../../../../store/object-id.js";
 import type { StoreReader } from "../../../../store/tables.js";
-import type { Feature, LeaderContext } from "../../../feature.js";
-import { ControlLoop, type Reconciler } from "../../../loop/control-loop.js";
+import type { LeaderContext } from "../../../feature.js";
+import type { Reconciler } from "../../../loop/control-loop.js";
 import { addExtension, jsonCodec, Records } from "../../../resource-records.js";
 import { isRehearsal } from "../../../state-restore.js";
 import { RELEASES } from "../history/release-records.js";
@@ -19,22 +19,7 @@ interface Announced extends Pick<Release, "stack" | "number" | "state"> {
 
 const ANNOUNCED = new Records<Announced>(`${STATE_KINDS}release`, "tswarm.Announced", jsonCodec(), (one) => one.stack);
 
-/** Announces releases, and guards the settings of targets that a leader of 0.6.0 would ignore. */
-export const TEAM_NOTIFICATIONS: Feature = {
-  use: {
-    capability: "team-notifications",
-    byCluster: (read) =>
-      TARGETS.all(read)
-        .filter(({ kind, deploymentsSince }) => kind === "teams" || deploymentsSince)
-        .map(({ name, deploymentsSince }) => ({
-          what: `${deploymentsSince ? "--deployments" : "the kind teams"} of notification target ${name}`,
-          remedy: `run "tsctl notify rm ${name}"`,
-        })),
-  },
-  leader: (context) => new ControlLoop(context.store, context.store.clock, [announcer(context)], context.log),
-};
-
-function announcer({ store, random }: LeaderContext): Reconciler {
+export function announcer({ store, random }: LeaderContext): Reconciler {
   return {
     name: "notifications of deployments",
     selectors: [RELEASES.selector, TARGETS.selector],

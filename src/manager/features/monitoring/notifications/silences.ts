@@ -13,11 +13,10 @@ import { invalidArgument, notFound, resourceExhausted } from "../../../../rpc/st
 import { newObjectId } from "../../../../store/object-id.js";
 import type { Store } from "../../../../store/store.js";
 import { unaryService } from "../../../calls/unary-service.js";
+import { checkManagers } from "../../../docker-guards/docker-managers.js";
 import type { Feature, FeatureContext } from "../../../feature.js";
 import { ControlLoop, type Reconciler } from "../../../loop/control-loop.js";
-import { checkManagers } from "../../../mixed-versions/manager-support.js";
 import { addExtension, Records } from "../../../resource-records.js";
-import { TARGETS } from "./records.js";
 
 const SILENCES = new Records<Silence>("tswarm.silence", "tswarm.v1.Silence", Silence, ({ id }) => id);
 const MAX_SILENCES = 100;
@@ -27,18 +26,6 @@ const MAX_NAME_LENGTH = 500;
 const ID_LENGTH = 12;
 
 export const SILENCING: Feature = {
-  use: {
-    capability: "silences",
-    byCluster: (read) => [
-      ...SILENCES.all(read).map((silence) => ({
-        what: `the silence of ${scopeText(silence)}`,
-        remedy: `run "tsctl silence rm ${silence.id}"`,
-      })),
-      ...TARGETS.all(read)
-        .filter(({ errorsOnly }) => errorsOnly)
-        .map(({ name }) => ({ what: `--errors-only of notification target ${name}` })),
-    ],
-  },
   leader: ({ store, log }) => new ControlLoop(store, store.clock, [expiry(store)], log),
   rpcs: [
     {
@@ -68,7 +55,7 @@ function silencesService(context: FeatureContext) {
     addSilence: (request, cause) =>
       store.update((tx) => {
         const { scope, reason, spanMs } = checked(request);
-        checkManagers(tx, nodeId, "silences", "a silence");
+        checkManagers(tx, nodeId, "a silence");
         const others = SILENCES.all(tx);
         const same = others.find(
           (one) => JSON.stringify(SilenceScope.fromPartial(one.scope!)) === JSON.stringify(scope),

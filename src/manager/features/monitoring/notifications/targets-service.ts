@@ -19,8 +19,8 @@ import {
 import { newObjectId } from "../../../../store/object-id.js";
 import { nameKey, type StoreReader } from "../../../../store/tables.js";
 import { unaryService } from "../../../calls/unary-service.js";
+import { checkManagers } from "../../../docker-guards/docker-managers.js";
 import type { FeatureContext } from "../../../feature.js";
-import { checkManagers } from "../../../mixed-versions/manager-support.js";
 import { addExtension } from "../../../resource-records.js";
 import { isRehearsal } from "../../../state-restore.js";
 import { type Delivery, urlIn } from "./delivery.js";
@@ -106,15 +106,12 @@ function newTarget(read: StoreReader, request: AddNotificationTargetRequest, sel
   if (TARGETS.all(read).length >= MAX_TARGETS) {
     throw resourceExhausted(`a cluster can have at most ${MAX_TARGETS} notification targets`);
   }
-  checkManagers(read, selfId, "notifications", "a notification target");
+  checkManagers(read, selfId, "a notification target");
   const kind = request.kind || kindOf(url);
   if (errorsOnly && isHeartbeat({ kind }))
     throw invalidArgument("a heartbeat target only gets regular pings, and no messages: leave out --errors-only");
-  if (errorsOnly) checkManagers(read, selfId, "silences", "--errors-only");
   if (request.deployments && isHeartbeat({ kind }))
     throw invalidArgument("a heartbeat target only gets regular pings, and no messages: leave out --deployments");
-  if (request.deployments || kind === "teams")
-    checkManagers(read, selfId, "team-notifications", request.deployments ? "--deployments" : "the kind teams");
   const isNew = !isHeartbeat({ kind }) && storedAlerts(read).length > 0;
   return NotificationTarget.fromPartial({ name, kind, urlSecret, clusterName, isNew, errorsOnly });
 }

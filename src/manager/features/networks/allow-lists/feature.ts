@@ -4,7 +4,13 @@ import type { Service, Task } from "../../../../api/generated/docker/swarmkit/v1
 import { PortConfig_PublishMode as PublishMode } from "../../../../api/generated/docker/swarmkit/v1/types.js";
 import { harmful } from "../../../../model/docker/docker-limits.js";
 import { internalLabel, type Label, serviceLabel } from "../../../../model/labels/label.js";
-import { allowLabelOf, listObstacle } from "../../../../model/network/allow-list-labels.js";
+import { enforcesAllowLists } from "../../../../model/labels/node-labels.js";
+import {
+  allowLabelOf,
+  hasNameOrGateway,
+  listObstacle,
+  NAMES_SETTING,
+} from "../../../../model/network/allow-list-labels.js";
 import {
   ALLOW_FROM_LABEL,
   ALLOW_TO_LABEL,
@@ -45,13 +51,11 @@ const LABELS: readonly Label[] = [
 export const ALLOW_LISTS: Feature = {
   labels: LABELS,
   use: {
-    // A manager needs no packet filter of its own for this, so it is not the capability that tasks need.
-    capability: "allow-list-labels",
     byService({ spec }) {
       const label = allowLabelOf(spec?.annotations);
-      return label && harmful("node", `the label ${label}`, "Docker allows all addresses");
+      const settings = [label && `the label ${label}`, hasNameOrGateway(spec?.annotations) && NAMES_SETTING];
+      return settings.map((what) => (what ? harmful("node", what, "Docker allows all addresses") : false));
     },
-    guardsRollback: true,
     onReturn: ({ worker, servicesElsewhere }) =>
       (worker ? servicesElsewhere.filter(guardsMeshPort) : []).map((service) => ({
         subject: `service ${serviceName(service)}`,
@@ -74,8 +78,13 @@ function neededFilter(task: Task): NeededPlugin | false {
   const obstacle = listObstacle(task);
   const advice = obstacle
     ? `the label ${label} cannot be enforced ${obstacle}; remove either the label or that setting`
-    : `the label ${label} needs a node with this release of tswarm and nf_tables`;
-  return { type: "Feature", name: `allow-lists ${obstacle ?? ""}`.trim(), excludesDocker: true, advice };
+    : `the label ${label} needs a node with tswarm and nf_tables`;
+  return {
+    type: "Feature",
+    name: `allow-lists ${obstacle ?? ""}`.trim(),
+    isOn: obstacle ? () => false : enforcesAllowLists,
+    advice,
+  };
 }
 
 function guardsMeshPort({ spec }: Service): boolean {

@@ -1,9 +1,8 @@
 /** The cluster's setting that encrypts new networks. */
 import { DEFAULT_ENCRYPTION_LABELS, encryptionDefaultOf } from "../../../../model/encryption/default-encryption.js";
 import { invalidArgument } from "../../../../rpc/status-error.js";
+import { checkManagers, checkNoDockerManager } from "../../../docker-guards/docker-managers.js";
 import type { Feature } from "../../../feature.js";
-import { checkNoDockerManager } from "../../../mixed-versions/docker-support.js";
-import { checkManagers } from "../../../mixed-versions/manager-support.js";
 
 const WHAT = "the default encryption of networks";
 const EFFECT = "Docker's managers create unencrypted networks";
@@ -11,14 +10,9 @@ const EFFECT = "Docker's managers create unencrypted networks";
 export const DEFAULT_ENCRYPTION: Feature = {
   labels: DEFAULT_ENCRYPTION_LABELS,
   use: {
-    capability: "default-encryption",
     *byCluster(read) {
       if (encryptionDefaultOf(read.all("cluster")[0]?.spec) === "none") return;
-      yield {
-        what: WHAT,
-        underDocker: `new networks are encrypted by default: ${EFFECT}`,
-        remedy: 'run "tsctl update --network-encryption none"',
-      };
+      yield `new networks are encrypted by default: ${EFFECT}`;
     },
     *onReturn({ worker, cluster }) {
       if (worker || encryptionDefaultOf(cluster) === "none") return;
@@ -33,6 +27,6 @@ export const DEFAULT_ENCRYPTION: Feature = {
     if (setting === "pending")
       throw invalidArgument(`${WHAT} cannot be set to "pending", which is only for the setup of a new cluster`);
     checkNoDockerManager(read, WHAT, EFFECT);
-    checkManagers(read, selfId, "default-encryption", WHAT);
+    checkManagers(read, selfId, WHAT);
   },
 };

@@ -16,7 +16,7 @@ import { failedPrecondition } from "../../../../rpc/status-error.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import { hostnameOf, serviceName } from "../../../calls/names.js";
 import type { ServiceWrite } from "../../../control/hooks.js";
-import { checkManagers } from "../../../mixed-versions/manager-support.js";
+import { checkManagers } from "../../../docker-guards/docker-managers.js";
 
 /**
  * Validates the cluster's choice of a driver. Whether a node's kernel has the driver shows only when the node tries it.
@@ -31,7 +31,7 @@ export function checkDriverChoice(
 ): void {
   const choice = driverChoiceOf(spec);
   if (choice === driverChoiceOf(before)) return;
-  if (choice !== "auto") checkManagers(read, selfId, "load-balancing", "choosing the load balancer");
+  if (choice !== "auto") checkManagers(read, selfId, "choosing the load balancer");
   if (choice === "ipvs") return;
   const services = read.all("service").filter((service) => needsIpvs(algorithmOf(service.spec)));
   for (const [algorithm, names] of namesByText(services.map((one) => [serviceName(one), algorithmOf(one.spec)]))) {

@@ -1,7 +1,7 @@
 /** The choice of the load balancer for the cluster, and of an algorithm for a service. */
 
 import { harmful } from "../../../../model/docker/docker-limits.js";
-import { algorithmOf, driverChoiceOf, LOAD_BALANCING_LABELS } from "../../../../model/network/load-balancing.js";
+import { algorithmOf, LOAD_BALANCING_LABELS } from "../../../../model/network/load-balancing.js";
 import { CHOSEN } from "../../../control/hooks.js";
 import type { Feature } from "../../../feature.js";
 import { checkAlgorithm, checkDriverChoice } from "./checks.js";
@@ -9,15 +9,9 @@ import { checkAlgorithm, checkDriverChoice } from "./checks.js";
 export const LOAD_BALANCING: Feature = {
   labels: LOAD_BALANCING_LABELS,
   use: {
-    capability: "load-balancing",
     byService: ({ spec }) =>
       algorithmOf(spec) !== "round-robin" &&
       harmful("caller", `the algorithm ${algorithmOf(spec)}`, "Docker's nodes balance by round robin"),
-    isSame: (spec, before) => algorithmOf(spec) === algorithmOf(before),
-    *byCluster(read) {
-      if (driverChoiceOf(read.all("cluster")[0]?.spec) !== "auto")
-        yield { what: "the cluster's choice of a load balancer", remedy: 'run "tsctl update --load-balancer auto"' };
-    },
   },
   admission: [{ paths: CHOSEN, check: checkAlgorithm }],
   checkCluster: checkDriverChoice,

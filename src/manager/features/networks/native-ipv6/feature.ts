@@ -2,7 +2,6 @@
 
 import { NATIVE_PORTS } from "../../../../model/docker/docker-limits.js";
 import { hasNativeIpv6, hasNativeMeshPort, NATIVE_IPV6_LABELS } from "../../../../model/ports/native-ipv6.js";
-import { publishingOf } from "../../../../model/ports/publish-label.js";
 import { serviceName } from "../../../calls/names.js";
 import type { SpecChange } from "../../../control/hooks.js";
 import { CHOSEN } from "../../../control/hooks.js";
@@ -17,9 +16,6 @@ interface Adviser extends LeaderPart {
 export const NATIVE_IPV6: Feature<Adviser> = {
   labels: NATIVE_IPV6_LABELS,
   use: {
-    capability: "native-ipv6",
-    // An older agent would give the task no IPv6 address, and so keep the ports of its service relayed.
-    byTask: (task) => hasNativeIpv6(publishingOf(task)),
     byService: ({ spec }) => hasNativeIpv6(spec) && NATIVE_PORTS,
     onReturn: ({ worker, servicesElsewhere }) =>
       (worker ? servicesElsewhere.filter(({ spec }) => hasNativeMeshPort(spec)) : []).map((service) => ({

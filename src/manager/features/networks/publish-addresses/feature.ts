@@ -24,14 +24,10 @@ import { checkPublishAddresses } from "./checks.js";
 export const PUBLISH_ADDRESSES: Feature = {
   labels: PUBLISH_LABELS,
   use: {
-    capability: "publish-address",
-    // An older agent would not open a restricted port in host mode, and would let other tasks call one of the mesh.
-    byTask: (task) => restrictsPorts(publishingOf(task)),
     byService: ({ spec }) => restrictsPorts(spec) && RESTRICTED_PORTS,
-    isSame: (spec, before) =>
-      spec.annotations?.labels[PUBLISH_LABEL] === before?.annotations?.labels[PUBLISH_LABEL] &&
-      isSameEndpoint(spec.endpoint, before?.endpoint),
-    guardsRollback: true,
+    isChanged: ({ spec, before }) =>
+      spec.annotations?.labels[PUBLISH_LABEL] !== before?.annotations?.labels[PUBLISH_LABEL] ||
+      !isSameEndpoint(spec.endpoint, before?.endpoint),
     onReturn: ({ worker, servicesElsewhere }) =>
       (worker ? servicesElsewhere.filter(restrictsMeshPort) : []).map((service) => ({
         subject: `service ${serviceName(service)}`,

@@ -1,5 +1,5 @@
 /**
- * Declares the addresses that a task on a lost host shares with its replacement until that starts. Another leader would
+ * Declares the addresses that a task on a lost host shares with its replacement until that starts. A Docker leader would
  * free such an address when one of the two tasks ends.
  */
 import type { Task } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
@@ -13,13 +13,7 @@ const REMEDY = "bring that node back, or remove it";
 
 export const SHARED_ADDRESSES: Feature = {
   use: {
-    capability: "shared-addresses",
-    *byCluster(read) {
-      for (const name of sharingTasks(read.all("task"))) {
-        const what = `the IP address that task ${name} shares with the task it replaces on a lost node`;
-        yield { what, underDocker: `task ${name} waits with ${WHAT}`, remedy: REMEDY };
-      }
-    },
+    byCluster: (read) => sharingTasks(read.all("task")).map((name) => `task ${name} waits with ${WHAT}`),
     onReturn: ({ worker, tasks = [] }) =>
       (worker ? [] : sharingTasks(tasks)).map((name) => ({
         subject: `task ${name}`,

@@ -45,9 +45,6 @@ export const COMPOSE_MEANING: Feature = {
     { paths: ["update"], apply: forgetStop },
   ],
   use: {
-    capability: "compose-meaning",
-    // An older agent would kill an unhealthy container.
-    byTask: ({ serviceAnnotations }) => hasComposeMeaning(serviceAnnotations?.labels),
     byService: ({ spec }) => hasComposeMeaning(spec?.annotations?.labels) && MEANING_OF_UP,
   },
 };

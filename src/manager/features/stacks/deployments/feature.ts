@@ -13,13 +13,8 @@ import { DEPLOYMENT_KINDS, openDeployments, readPlan, saveDeployment } from "./r
 
 export const STACK_DEPLOYMENTS: Feature<LeaderDeployments> = {
   use: {
-    capability: "deployments",
     byCluster: (read) =>
-      openDeployments(read).map(({ stack }) => ({
-        what: `the running deployment of ${stack}`,
-        underDocker: `a deployment of ${stack} is running: Docker would leave it half done`,
-        remedy: "wait for its end",
-      })),
+      openDeployments(read).map(({ stack }) => `a deployment of ${stack} is running: Docker would leave it half done`),
     onReturn: ({ worker, deployments = [] }) =>
       [...new Set(deployments.flatMap((one) => (worker || isOver(one) ? [] : one.stack)))].map((stack) => ({
         subject: `stack ${stack}`,

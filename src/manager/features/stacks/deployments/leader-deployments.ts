@@ -20,9 +20,8 @@ import { notFound, StatusError, unavailable, unimplemented } from "../../../../r
 import type { StoreEvent } from "../../../../store/change.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import { isTermOver } from "../../../calls/write-error.js";
+import { allManagersRunTswarm } from "../../../docker-guards/docker-managers.js";
 import type { LeaderContext, LeaderPart } from "../../../feature.js";
-import { dockerManagers } from "../../../mixed-versions/docker-support.js";
-import { outdatedManagers } from "../../../mixed-versions/manager-support.js";
 import { addExtension } from "../../../resource-records.js";
 import { certificateOf } from "./author-connection.js";
 import { withKeptSettings } from "./earlier-plan.js";
@@ -80,7 +79,7 @@ export class LeaderDeployments implements LeaderPart {
     if (this.#storing.has(id)) throw unavailable("the deployment is still being stored");
     const certificate = store.view((read) => {
       // Such a manager would drop the deployment on becoming the leader, and would show its plan to watchers.
-      if (dockerManagers(read).length + outdatedManagers(read, nodeId, "deployments").length > 0)
+      if (!allManagersRunTswarm(read, nodeId))
         throw unimplemented(
           "the managers cannot run the deployment themselves, because one of them runs Docker or an older tswarm",
         );

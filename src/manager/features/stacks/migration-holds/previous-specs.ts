@@ -12,7 +12,7 @@ import {
 } from "../../../../model/volumes/migration-hold.js";
 import type { Store } from "../../../../store/store.js";
 import type { StoreReader } from "../../../../store/tables.js";
-import { dockerManagers } from "../../../mixed-versions/docker-support.js";
+import { dockerManagers } from "../../../docker-guards/docker-managers.js";
 import { withCredentialsOf, withoutCredentials } from "../../../task-rules/registry-credentials.js";
 
 const ENDED: readonly (UpdateState | undefined)[] = [UpdateState.COMPLETED, UpdateState.ROLLBACK_COMPLETED];

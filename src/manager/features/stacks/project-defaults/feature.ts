@@ -1,4 +1,4 @@
-/** Guards the projects of `tsctl up` that have the new defaults, which an older leader would carry out wrongly. */
+/** Guards the projects of `tsctl up` that have the new defaults, which a Docker leader would carry out wrongly. */
 import { harmful } from "../../../../model/docker/docker-limits.js";
 import { internalLabel } from "../../../../model/labels/label.js";
 import {
@@ -12,8 +12,6 @@ import type { Feature } from "../../../feature.js";
 export const PROJECT_DEFAULTS: Feature = {
   labels: [internalLabel(DEFAULTS_LABEL, "service")],
   use: {
-    capability: "project-defaults",
-    // An older leader would roll back to an image that cannot read the data of its successor.
     byService: ({ spec }) =>
       hasNewDefaults(spec) && harmful("manager", `${DEFAULTS_KEY}: ${NEW_DEFAULTS}`, "Docker verifies no release"),
   },

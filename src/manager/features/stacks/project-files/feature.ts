@@ -16,9 +16,6 @@ import type { Feature } from "../../../feature.js";
 export const PROJECT_FILES: Feature = {
   labels: [internalLabel(PROJECT_FILES_LABEL, "container"), internalLabel(FILE_EDITS_LABEL, "container")],
   use: {
-    capability: "project-files",
-    // An older agent would start the task without the files.
-    byTask: ({ spec }) => hasProjectFiles(containerOf(spec)),
     byService: ({ spec }) => hasProjectFiles(containerOf(spec?.task)) && PROJECT_FILE,
   },
   admission: [{ paths: CHOSEN, verify: refuseNewProblem }],

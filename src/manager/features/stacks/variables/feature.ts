@@ -9,13 +9,12 @@ import { authorText } from "../../../../model/history/author.js";
 import { STACK_NAME } from "../../../../model/labels/stack-labels.js";
 import { MAX_PROJECT_BYTES } from "../../../../model/stacks/variable-names.js";
 import { firstFew } from "../../../../model/text/format.js";
-import { tsctl } from "../../../../model/text/shell-quote.js";
 import { invalidArgument } from "../../../../rpc/status-error.js";
 import type { NewEvent } from "../../../../store/cause.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import { unaryService } from "../../../calls/unary-service.js";
+import { checkManagers } from "../../../docker-guards/docker-managers.js";
 import type { Feature, FeatureContext, RecordChange } from "../../../feature.js";
-import { checkManagers } from "../../../mixed-versions/manager-support.js";
 import { addExtension } from "../../../resource-records.js";
 import { afterDeployment, withChanges } from "./changes.js";
 import { VARIABLES, VARIABLES_KIND } from "./records.js";
@@ -26,17 +25,6 @@ const MAX_PROJECTS = 1000;
 const MAX_NAMED = 10;
 
 export const PROJECT_VARIABLES: Feature = {
-  use: {
-    capability: "project-variables",
-    // Under an older leader, `up` would deploy without them.
-    byCluster: (read) =>
-      VARIABLES.all(read)
-        .filter(hasValues)
-        .map(({ project }) => ({
-          what: `a stored variable of project ${project}`,
-          remedy: `put the values of "${tsctl("env ls -p", project)}" into .env, and remove them with "tsctl env rm"`,
-        })),
-  },
   hiddenKinds: VARIABLES_KIND,
   rpcs: [
     {
@@ -63,7 +51,7 @@ function variablesService(context: FeatureContext) {
       store.update((tx) => {
         if (!STACK_NAME.test(request.project))
           throw invalidArgument("invalid argument: the project's name is not valid");
-        if (Object.keys(request.values).length > 0) checkManagers(tx, nodeId, "project-variables", "storing variables");
+        if (Object.keys(request.values).length > 0) checkManagers(tx, nodeId, "storing variables");
         if (!VARIABLES.get(tx, request.project) && VARIABLES.all(tx).length >= MAX_PROJECTS) {
           throw invalidArgument(
             `cannot store variables for another project, because a cluster stores the variables of at most ${MAX_PROJECTS} projects; remove the variables of an unused project first`,
@@ -118,10 +106,6 @@ function variablesService(context: FeatureContext) {
 
 function storedOf(read: StoreReader, project: string): StoredVariables {
   return VARIABLES.get(read, project) ?? StoredVariables.fromPartial({ project });
-}
-
-function hasValues({ entries }: StoredVariables): boolean {
-  return entries.some(({ value }) => value !== undefined);
 }
 
 function listed({ project, entries, imageNames }: StoredVariables): VariableList {

@@ -28,6 +28,8 @@ import { checkNoTargetSecret, checkSecretRemoval } from "./target-secrets.js";
 import { VolumeCatalog } from "./volume-catalog.js";
 
 const LABELLED = harmful("node", "a label of backups", "Docker makes no backups");
+const LOADS = harmful("manager", `the label ${BACKUP_LABEL.load}`, "Docker restores no backups");
+const OFFLINE = harmful("manager", `the label ${BACKUP_LABEL.loadOffline}`, "Docker restores no backups");
 const HAS_TARGET =
   "Docker's managers make no backups, and would let any service mount the secret with the target's recovery key";
 const IS_SCHEDULED =
@@ -43,15 +45,14 @@ interface Leader extends LeaderPart {
 export const BACKUPS: Feature<Leader> = {
   labels: BACKUP_LABELS,
   use: {
-    capability: "backups",
-    byService: ({ spec }) => usesBackupLabels(spec) && LABELLED,
-    isSame: (spec, before) => isDeepStrictEqual(labelsOf(spec), labelsOf(before)),
+    byService: ({ spec }) => [
+      usesBackupLabels(spec) && LABELLED,
+      usesBackupLabel(spec, BACKUP_LABEL.load) && LOADS,
+      usesBackupLabel(spec, BACKUP_LABEL.loadOffline) && OFFLINE,
+    ],
+    isChanged: ({ spec, before, isRollback }) => !isRollback && !isDeepStrictEqual(labelsOf(spec), labelsOf(before)),
     byCluster: (read) =>
-      TARGETS.all(read).map(({ name }) => ({
-        what: `the backups to target ${name}`,
-        underDocker: `backup target ${name} exists: a Docker leader makes no backups`,
-        remedy: `run "tsctl backup-target rm ${name}"`,
-      })),
+      TARGETS.all(read).map(({ name }) => `backup target ${name} exists: a Docker leader makes no backups`),
     *onReturn({ worker, backups, pinOf }) {
       for (const { name } of worker ? [] : (backups?.targets ?? [])) {
         yield {
@@ -70,8 +71,13 @@ export const BACKUPS: Feature<Leader> = {
   admission: [
     { paths: [...CHOSEN, "advice"], check: checkBackupLabels },
     { paths: WITH_ROLLBACK, verify: ({ spec }, read) => checkNoTargetSecret(read, spec) },
+    { paths: [...CHOSEN, "advice"], check: checkSchedules },
   ],
   secretUsers: checkSecretRemoval,
+  afterRestore(tx, restore) {
+    inheritBackups(tx, restore);
+    if (restore.isRehearsal) beginRehearsal(tx, restore.timeMs);
+  },
   leader(context) {
     const catalog = new VolumeCatalog(context);
     const backups = new LeaderBackups({ ...context, catalog });
@@ -123,40 +129,6 @@ export const BACKUPS: Feature<Leader> = {
   metrics: (page, store) => addBackups(page, overviewOf(store)),
 };
 
-/** The feature that keeps clusters that share a target from removing or restoring each other's backups. */
-export const BACKUP_MAKERS: Feature = {
-  use: {
-    capability: "backup-makers",
-    byCluster: (read) =>
-      TARGETS.all(read).flatMap(({ name, isReadOnly, takeOverMs }) =>
-        isReadOnly || takeOverMs
-          ? { what: `whose backups are on target ${name}`, remedy: `run "tsctl backup-target rm ${name}"` }
-          : [],
-      ),
-  },
-  admission: [{ paths: [...CHOSEN, "advice"], check: checkSchedules }],
-  afterRestore(tx, restore) {
-    inheritBackups(tx, restore);
-    if (restore.isRehearsal) beginRehearsal(tx, restore.timeMs);
-  },
-};
-
 function overviewOf(store: Store): BackupOverview {
   return store.view((read) => backupOverview(read, { hostMs: Date.now(), clusterMs: store.clock.now() }));
 }
-
-const LOADS = harmful("manager", `the label ${BACKUP_LABEL.load}`, "Docker restores no backups");
-
-/** The labels that load dumps. A manager that does not know one would stop the backups of its volumes. */
-export const DUMP_LOADS: Feature = {
-  use: { capability: "dump-loads", byService: ({ spec }) => usesBackupLabel(spec, BACKUP_LABEL.load) && LOADS },
-};
-
-const OFFLINE = harmful("manager", `the label ${BACKUP_LABEL.loadOffline}`, "Docker restores no backups");
-
-export const OFFLINE_LOADS: Feature = {
-  use: {
-    capability: "offline-loads",
-    byService: ({ spec }) => usesBackupLabel(spec, BACKUP_LABEL.loadOffline) && OFFLINE,
-  },
-};

@@ -22,8 +22,8 @@ import { newObjectId } from "../../../../store/object-id.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import { unaryService } from "../../../calls/unary-service.js";
 import type { Dependencies } from "../../../dependencies.js";
+import { checkManagers } from "../../../docker-guards/docker-managers.js";
 import { ControlLoop } from "../../../loop/control-loop.js";
-import { checkManagers } from "../../../mixed-versions/manager-support.js";
 import type { NodeNeeds } from "../../../scheduler/plugins.js";
 import { Surveyor } from "../volumes/node-survey.js";
 import { OperationDriver } from "../volumes/operation-driver.js";
@@ -132,7 +132,7 @@ export class LeaderBackups {
       const chosen = targetForBackup(tx, volume, asked);
       const target = chosen.name;
       checkWritable(tx, chosen, "no backup can be made there");
-      checkManagers(tx, selfId, "backups", "a backup");
+      checkManagers(tx, selfId, "a backup");
       if (survey && PINS.get(tx, volume) === before) {
         PINS.put(tx, planPin({ name: volume, pin: before, requesters: [], survey, isPatient: false }, tx));
       }

@@ -18,7 +18,7 @@ import type { Cause } from "../../../../store/cause.js";
 import { newObjectId } from "../../../../store/object-id.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import { unaryService } from "../../../calls/unary-service.js";
-import { checkManagers } from "../../../mixed-versions/manager-support.js";
+import { checkManagers } from "../../../docker-guards/docker-managers.js";
 import { Surveyor } from "../volumes/node-survey.js";
 import { nodeError, OperationDriver } from "../volumes/operation-driver.js";
 import { isReachable } from "../volumes/pin-changes.js";
@@ -129,7 +129,7 @@ export class LeaderRestores extends OperationDriver<VolumeRestore, RestoreRun> {
     for (const name of [source, volume]) checkVolumeName(name);
     if (newName === source) throw invalidArgument(`--as needs another name than ${source}`);
     const target = store.view((read) => {
-      checkManagers(read, this.#options.nodeId, "backups", "restoring a volume");
+      checkManagers(read, this.#options.nodeId, "restoring a volume");
       return targetFor(read, source, request.target);
     });
     // A repository in a folder is not on every node.
@@ -149,7 +149,7 @@ export class LeaderRestores extends OperationDriver<VolumeRestore, RestoreRun> {
     );
     if ("candidates" in snapshot) return snapshot;
     const loader = isDump(snapshot) ? found : undefined;
-    if (loader) store.view((read) => checkManagers(read, this.#options.nodeId, "dump-loads", "loading a dump"));
+    if (loader) store.view((read) => checkManagers(read, this.#options.nodeId, "loading a dump"));
     const survey = (await new Surveyor(store, caller).survey([volume]))(volume);
     return {
       source,

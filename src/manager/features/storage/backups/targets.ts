@@ -21,7 +21,7 @@ import type { Cause } from "../../../../store/cause.js";
 import { nameKey, type StoreReader } from "../../../../store/tables.js";
 import type { Transaction } from "../../../../store/transaction.js";
 import { orInvalid } from "../../../calls/refusals.js";
-import { checkManagers } from "../../../mixed-versions/manager-support.js";
+import { checkManagers } from "../../../docker-guards/docker-managers.js";
 import { addExtension, type RecordWriter } from "../../../resource-records.js";
 import { isRehearsal } from "../../../state-restore.js";
 import { backupNodeProblem, runSteps, type StepDependencies } from "./node-steps.js";
@@ -74,8 +74,7 @@ export async function putTarget(
     if (!isSame || TARGETS.get(tx, target.name) !== before) {
       throw failedPrecondition(`backup target ${target.name} or one of its secrets was changed meanwhile: try again`);
     }
-    if (takesOver || others !== "")
-      checkManagers(tx, nodeId, "backup-makers", "a target with another cluster's backups");
+    if (takesOver || others !== "") checkManagers(tx, nodeId, "a target with another cluster's backups");
     for (const { kind } of [TARGETS, RUNS, BACKUPS]) addExtension(tx, kind);
     if (!kept) forgetRecords(tx, target.name);
     TARGETS.put(tx, target);
@@ -115,7 +114,7 @@ function checkAgainstCluster(read: StoreReader, target: BackupTarget, isUpdate: 
   if (others.length >= MAX_TARGETS) throw resourceExhausted(`a cluster has at most ${MAX_TARGETS} backup targets`);
   const twin = others.find((other) => isSamePlace(other, target));
   if (twin) throw alreadyExists(`backup target ${twin.name} already has this repository`);
-  checkManagers(read, selfId, "backups", "a backup target");
+  checkManagers(read, selfId, "a backup target");
   checkAccess(read, target, selfId);
   const node = read.get("node", selfId);
   const problem = node && backupNodeProblem(node);
@@ -129,7 +128,7 @@ function checkAgainstCluster(read: StoreReader, target: BackupTarget, isUpdate: 
 function checkAccess(read: StoreReader, { name, isReadOnly, clusterSchedule }: BackupTarget, selfId: string): void {
   if (!isReadOnly && isRehearsal(read)) throw failedPrecondition("the targets of a rehearsal stay read-only");
   if (!isReadOnly) return;
-  checkManagers(read, selfId, "backup-makers", "a read-only backup target");
+  checkManagers(read, selfId, "a read-only backup target");
   if (clusterSchedule === "") return;
   throw failedPrecondition(
     `backup target ${name} cannot be read-only and have a schedule; remove the schedule with --cluster-schedule ""`,

@@ -5,7 +5,7 @@ import { VolumeNeedsService } from "../../../../api/generated/tswarm/v1/volume_n
 import { VolumePinsService } from "../../../../api/generated/tswarm/v1/volume_pins.js";
 import { harmful } from "../../../../model/docker/docker-limits.js";
 import { serviceLabel } from "../../../../model/labels/label.js";
-import { directoryOf, PIN_LABEL } from "../../../../model/volumes/volume-directories.js";
+import { PIN_LABEL } from "../../../../model/volumes/volume-directories.js";
 import { isUnderWay } from "../../../../model/volumes/volume-needs.js";
 import { AT_MOST_ONE_LABEL, atMostOneSetting, VOLUME_LABELS } from "../../../../model/volumes/volume-use.js";
 import type { StoreEvent } from "../../../../store/change.js";
@@ -37,6 +37,13 @@ const AT_MOST_ONE = harmful(
   "Docker's managers may start a second task",
 );
 
+const PINNED_DIRECTORY = harmful(
+  "node",
+  `the label ${PIN_LABEL}`,
+  "Docker may start the task on another node, where the directory has other data",
+);
+const DIRECTORY_PINS = { type: "Feature", name: PINNED_DIRECTORY.what } as const;
+
 const BINDING: VolumeBinding = {
   kind: PINS.kind,
   concerns: mayHaveDemand,
@@ -53,20 +60,23 @@ const BINDING: VolumeBinding = {
 };
 
 export const VOLUMES: Feature<LeaderVolumes> = {
-  labels: VOLUME_LABELS,
+  labels: [
+    serviceLabel(PIN_LABEL, "the bind mounts that are pinned volumes", "their targets, separated by commas"),
+    ...VOLUME_LABELS,
+  ],
   use: {
-    capability: "volume-pins",
-    byService: ({ spec }) => atMostOneSetting(spec) === true && AT_MOST_ONE,
+    byService: ({ spec }) => [
+      spec?.annotations?.labels[PIN_LABEL] !== undefined && PINNED_DIRECTORY,
+      atMostOneSetting(spec) === true && AT_MOST_ONE,
+    ],
     byCluster: (read) =>
       MOVES.all(read)
         .filter(isUnderWay)
-        .map(({ volumes: [first] }) => ({
-          what: `the move of volume ${first?.name}`,
-          underDocker: `volume ${first?.name} is moving`,
-          remedy: "wait for its end",
-        })),
+        .map(({ volumes: [first] }) => `volume ${first?.name} is moving`),
   },
+  plugin: ({ serviceAnnotations }) => serviceAnnotations?.labels[PIN_LABEL] !== undefined && DIRECTORY_PINS,
   admission: [
+    { paths: CHOSEN, check: checkPinLabel },
     { paths: CHOSEN, prepare: (write, leader) => checkDefinitions(write, leader?.surveyor ?? NO_SURVEYOR) },
     { paths: ["create"], verify: refuseSecondServer },
     { paths: WITH_ROLLBACK, prepare: async (write, leader) => leader && admitRollback(write, leader.surveyor) },
@@ -132,38 +142,3 @@ function storedPins(context: FeatureContext): VolumePins {
 function isOperation(change: StoreEvent): boolean {
   return change.kind === "resource" && [MOVES.kind, RUNS.kind, RESTORES.kind].includes(change.object.kind);
 }
-
-const LIMIT = harmful(
-  "node",
-  `the label ${PIN_LABEL}`,
-  "Docker may start the task on another node, where the directory has other data",
-);
-
-/** Pins bind mounts like named volumes. It only checks the label, and keeps it from older nodes. */
-export const HOST_DIRECTORIES: Feature = {
-  labels: [serviceLabel(PIN_LABEL, "the bind mounts that are pinned volumes", "their targets, separated by commas")],
-  use: {
-    capability: "pinned-directories",
-    // An older agent would start the task on a directory that has lost its data, and could not back it up.
-    byTask: ({ serviceAnnotations }) => serviceAnnotations?.labels[PIN_LABEL] !== undefined,
-    excludesDocker: true,
-    byService: ({ spec }) => spec?.annotations?.labels[PIN_LABEL] !== undefined && LIMIT,
-  },
-  admission: [{ paths: CHOSEN, check: checkPinLabel }],
-};
-
-/**
- * Keeps older managers away while a single file is pinned: they would restore it on a node that makes a folder of it.
- */
-export const HOST_FILES: Feature = {
-  use: {
-    capability: "pinned-files",
-    byCluster: (read) =>
-      PINS.all(read)
-        .filter(({ isFile, serviceIds }) => isFile && serviceIds.some((id) => read.get("service", id)))
-        .map(({ name }) => ({
-          what: `the pinned file ${directoryOf(name)}`,
-          remedy: `take its mount out of the label ${PIN_LABEL}, and run "tsctl volume rm ${name}", which keeps the file`,
-        })),
-  },
-};

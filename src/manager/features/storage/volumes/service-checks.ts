@@ -12,7 +12,7 @@ import type { ControlContext } from "../../../control/context.js";
 import { control, findService } from "../../../control/context.js";
 import type { ServiceWrite, WriteContext } from "../../../control/hooks.js";
 import { checkLabels, labelRegistry } from "../../../control/validation/service-labels.js";
-import { checkUnderDocker } from "../../../mixed-versions/feature-use.js";
+import { checkUnderDocker } from "../../../docker-guards/feature-use.js";
 import { withoutTasksOf } from "../../../task-rules/without-tasks.js";
 import { emptyVolumeWarnings } from "../backups/empty-volume-warnings.js";
 import { backupWarnings } from "../backups/label-checks.js";

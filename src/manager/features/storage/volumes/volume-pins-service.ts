@@ -23,7 +23,7 @@ import { nodeNameOf, serviceName } from "../../../calls/names.js";
 import { unaryService } from "../../../calls/unary-service.js";
 import type { WriteContext } from "../../../control/hooks.js";
 import type { Dependencies } from "../../../dependencies.js";
-import { checkManagers, outdatedManagers } from "../../../mixed-versions/manager-support.js";
+import { checkManagers } from "../../../docker-guards/docker-managers.js";
 import { keepsStartFirst, writtenPins } from "./exclusive-slots.js";
 import type { VolumeMover } from "./move-run.js";
 import { checkNoDirectory, startMove, volumeGroup } from "./move-start.js";
@@ -87,7 +87,7 @@ export class VolumePins {
   }
 
   listPins(): ListPinsResponse {
-    const { store, nodeId } = this.#options;
+    const { store } = this.#options;
     return store.view((read) => ({
       pins: PINS.all(read).map((pin) => ({ ...pin, nodeName: nodeNameOf(read, pin.nodeId, pin.nodeName) })),
       uses: allSlots(read).flatMap(({ service, uses }) =>
@@ -101,7 +101,7 @@ export class VolumePins {
       moves: MOVES.all(read),
       kept: { names: [...new Set([...keptVolumes(read), ...projectVolumes(read)])] },
       startFirstServices: overlappingServices(read),
-      outdatedManagers: outdatedManagers(read, nodeId, "volume-pins"),
+      outdatedManagers: [],
     }));
   }
 
@@ -138,7 +138,7 @@ export class VolumePins {
     const { store, random, surveyor, nodeId, control } = this.#options;
     checkVolumeName(name);
     store.view((read) => {
-      checkManagers(read, nodeId, "volume-pins", "moving a volume");
+      checkManagers(read, nodeId, "moving a volume");
       checkNoDirectory(read, name, toNodeId);
     });
     const survey = await surveyor.survey(store.view((read) => volumeGroup(read, name).names));

@@ -14,7 +14,7 @@ const BUDGET = harmful("manager", LABELS, "Docker's managers may stop all of the
 
 export const BUDGETS: Feature = {
   labels: MEMBER_LABELS,
-  use: { capability: "budgets", byService: ({ spec }) => hasBudget(spec) && BUDGET },
+  use: { byService: ({ spec }) => hasBudget(spec) && BUDGET },
   admission: [{ paths: CHOSEN, check: refuseJobs }],
   rpcs: [
     {

@@ -17,26 +17,16 @@ import { orInvalid } from "../../../calls/refusals.js";
 import { CHOSEN, type ServiceWrite } from "../../../control/hooks.js";
 import type { Feature } from "../../../feature.js";
 
-export const LIFECYCLE_HOOKS: Feature = {
-  labels: HOOK_LABELS,
-  use: {
-    capability: "lifecycle-hooks",
-    // An older agent would run no hook.
-    byTask: ({ spec }) => hasHooks(spec),
-    byService: ({ spec }) => hasHooks(spec?.task) && LIFECYCLE_HOOK,
-  },
-  admission: [{ paths: CHOSEN, check: checkHooks }],
-};
-
 const PAUSE = harmful(
   "manager",
   `the label ${PRE_STOP_FAILURE_LABEL}`,
   "Docker's managers stop a task even if its pre_stop hook has failed",
 );
 
-/** src/manager/orchestrator/pre-stop-gate.ts applies the label. */
-export const EARLY_PRE_STOP: Feature = {
+export const LIFECYCLE_HOOKS: Feature = {
   labels: [
+    ...HOOK_LABELS,
+    // src/manager/orchestrator/pre-stop-gate.ts applies this label.
     serviceLabel(
       PRE_STOP_FAILURE_LABEL,
       "whether an update stops a task whose pre_stop has failed, which is the default, or pauses",
@@ -44,11 +34,9 @@ export const EARLY_PRE_STOP: Feature = {
     ),
   ],
   use: {
-    capability: "early-pre-stop",
-    // An older agent would run pre_stop only when the task can no longer be kept.
-    byTask: ({ serviceAnnotations }) => pausesOnPreStop(serviceAnnotations),
-    byService: ({ spec }) => pausesOnPreStop(spec?.annotations) && PAUSE,
+    byService: ({ spec }) => [hasHooks(spec?.task) && LIFECYCLE_HOOK, pausesOnPreStop(spec?.annotations) && PAUSE],
   },
+  admission: [{ paths: CHOSEN, check: checkHooks }],
 };
 
 /** @throws StatusError (INVALID_ARGUMENT) */

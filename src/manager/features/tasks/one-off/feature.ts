@@ -16,13 +16,8 @@ import { HeldTasks } from "./held-tasks.js";
 
 export const ONE_OFF_TASKS: Feature<HeldTasks> = {
   labels: [internalLabel(JOINED_LABEL, "service")],
-  // An older agent, or Docker, would run the image's own command.
-  use: {
-    capability: ONE_OFFS.name,
-    byTask: isOneOff,
-    ofTask: { what: "a one-off task", remedy: "wait for its end" },
-    excludesDocker: ONE_OFFS.excludesDocker,
-  },
+  // Docker would run the image's own command.
+  plugin: (task) => isOneOff(task) && ONE_OFFS,
   leader: (context) => new HeldTasks(context),
   rpcs: [
     {

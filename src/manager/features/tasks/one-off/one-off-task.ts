@@ -136,6 +136,6 @@ function checkNodes(read: StoreReader, nodeId: string): void {
       ? `node ${hostnameOf(nodes[0])} does not support one-off tasks, because it`
       : "no node supports one-off tasks, because each node";
   throw failedPrecondition(
-    `${refusal} is a Docker Swarm node or has an older tswarm; to learn how to upgrade, run "tsctl upgrade --help"`,
+    `${refusal} is a Docker Swarm node; to learn how to move a node to tswarm, run "tsctl migrate --help"`,
   );
 }

@@ -14,9 +14,8 @@ const STEPS = harmful("manager", `the label ${PRE_START_LABEL}`, "Docker's manag
 export const PRE_START: Feature = {
   labels: PRE_START_LABELS,
   use: {
-    capability: "pre-start",
     byService: ({ spec }) => stepsOf(spec).length > 0 && STEPS,
-    isSame: (spec, before) => preStartLabel(spec) === preStartLabel(before),
+    isChanged: ({ spec, before, isRollback }) => !isRollback && preStartLabel(spec) !== preStartLabel(before),
   },
   admission: [
     { paths: CHOSEN, check: checkSteps },

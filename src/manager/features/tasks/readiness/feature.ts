@@ -2,7 +2,7 @@
 import type { ServiceSpec } from "../../../../api/generated/docker/swarmkit/v1/specs.js";
 import { readinessLimits } from "../../../../model/docker/docker-limits.js";
 import type { PlacedLabel } from "../../../../model/labels/label-faults.js";
-import { READINESS_LABELS, usesReadiness } from "../../../../model/readiness/readiness-checks.js";
+import { READINESS_LABELS } from "../../../../model/readiness/readiness-checks.js";
 import { containerLabelOf } from "../../../../model/workload.js";
 import { checkLabels } from "../../../control/validation/service-labels.js";
 import type { Feature } from "../../../feature.js";
@@ -10,9 +10,6 @@ import type { Feature } from "../../../feature.js";
 export const READINESS: Feature = {
   labels: READINESS_LABELS,
   use: {
-    capability: "readiness",
-    // An older agent would kill an unhealthy task, and give a standby traffic.
-    byTask: ({ spec }) => usesReadiness(spec),
     byService: ({ spec }) => readinessLimits(spec?.task)[0] ?? false,
   },
   // The core checks only the labels of containers, and a process has them in its environment.

@@ -24,9 +24,6 @@ const LIMIT = harmful(
 
 export const SINGLE_PRIMARY: Feature = {
   use: {
-    capability: "single-primary",
-    // An older agent would give a superseded primary traffic again.
-    byTask: ({ spec }) => hasSinglePrimary(spec),
     byService: ({ spec }) => hasSinglePrimary(spec?.task) && LIMIT,
   },
   removeService: (tx, { id }) => CLAIMS.remove(tx, id),

@@ -6,7 +6,7 @@ import { hasSchedule, runsOnSchedule, SCHEDULE_LABEL, TIMEOUT_LABEL } from "../.
 import { SCHEDULE_LABELS } from "../../../../model/schedules/schedule.js";
 import type { Feature } from "../../../feature.js";
 import { addJobs } from "./job-series.js";
-import { hasRuns, SCHEDULES } from "./records.js";
+import { hasRuns } from "./records.js";
 import { pauseAfterRestore } from "./restore-pause.js";
 import { checkScheduleLabels } from "./schedule-checks.js";
 import { scheduleEvents } from "./schedule-events.js";
@@ -28,35 +28,14 @@ export const CRONJOB_LABELS = harmful(
 
 const TIME_LIMIT = harmful("manager", `the label ${TIMEOUT_LABEL}`, "Docker's managers stop no run");
 
-/** A leader that has schedules, but does not know this label, would start no run of the job at all. */
-export const RUN_TIMEOUTS: Feature = {
-  use: {
-    capability: "run-timeouts",
-    byService: ({ spec }) => spec?.annotations?.labels[TIMEOUT_LABEL] !== undefined && TIME_LIMIT,
-    guardsRollback: true,
-  },
-};
-
-/** A leader that does not know this pause would end it. */
-export const RESTORE_PAUSES: Feature = {
-  afterRestore: pauseAfterRestore,
-  use: {
-    capability: "restore-pauses",
-    byCluster: (read) =>
-      SCHEDULES.all(read).some(({ isPausedByRestore }) => isPausedByRestore)
-        ? [{ what: "the pause of schedules after the restore", remedy: 'run "tsctl job resume --restored"' }]
-        : [],
-  },
-};
-
 export const SCHEDULED_JOBS: Feature = {
   labels: SCHEDULE_LABELS,
   checkSpec: checkScheduleLabels,
   use: {
-    capability: "schedules",
-    byService: ({ spec, updateStatus }) =>
+    byService: ({ spec, updateStatus }) => [
       hasSchedule(spec) ? OWN_LABEL : runsOnSchedule({ updateStatus }) && CRONJOB_LABELS,
-    guardsRollback: true,
+      spec?.annotations?.labels[TIMEOUT_LABEL] !== undefined && TIME_LIMIT,
+    ],
   },
   admission: [
     {
@@ -66,6 +45,7 @@ export const SCHEDULED_JOBS: Feature = {
     },
   ],
   tasks: { ownsTasks: hasRuns, baseVersion: versionAcrossRuns },
+  afterRestore: pauseAfterRestore,
   leader: scheduleLoop,
   rpcs: [
     {

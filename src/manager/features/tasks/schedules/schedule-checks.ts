@@ -15,7 +15,7 @@ import { isJob } from "../../../../model/service-spec.js";
 import { failedPrecondition, invalidArgument } from "../../../../rpc/status-error.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import { serviceName } from "../../../calls/names.js";
-import { checkManagers } from "../../../mixed-versions/manager-support.js";
+import { checkManagers } from "../../../docker-guards/docker-managers.js";
 import { ONLY_JOBS } from "./wanted-schedule.js";
 
 /** @throws StatusError (INVALID_ARGUMENT) */
@@ -42,7 +42,7 @@ export function checkScheduleSettings(read: StoreReader, settings: ScheduleSetti
   const problem = settings.cronjobTimeZone && cronProblem(() => checkTimeZone(settings.cronjobTimeZone));
   if (problem) throw invalidArgument(problem);
   if (!settings.readsCronjobLabels) return;
-  checkManagers(read, selfId, "schedules", "following the labels of swarm-cronjob");
+  checkManagers(read, selfId, "following the labels of swarm-cronjob");
   const scheduler = read.all("service").find(({ spec }) => isCronjobScheduler(spec));
   if (!scheduler) return;
   const name = serviceName(scheduler);

@@ -13,8 +13,7 @@ import { hasScheduleStatus } from "../../../../model/schedules/labels.js";
 import { readUpdate, withUpdate } from "../../../../model/status/update-report.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import type { Transaction } from "../../../../store/transaction.js";
-import { dockerManagers } from "../../../mixed-versions/docker-support.js";
-import { outdatedManagers } from "../../../mixed-versions/manager-support.js";
+import { allManagersRunTswarm } from "../../../docker-guards/docker-managers.js";
 import { removeTask } from "../../../orchestrator/action-applier.js";
 import { isJob, iterationOf, specVersionOf } from "../../../orchestrator/new-task.js";
 import { addExtension } from "../../../resource-records.js";
@@ -91,7 +90,7 @@ function newRecord(
   { selfId }: TakeoverFacts,
 ): ScheduleRecord | undefined {
   if (!wanted?.schedule || !wanted.isEnabled) return undefined;
-  if (dockerManagers(tx).length > 0 || outdatedManagers(tx, selfId, "schedules").length > 0) return undefined;
+  if (!allManagersRunTswarm(tx, selfId)) return undefined;
   addExtension(tx, SCHEDULES.kind);
   // A job that is running when it gets its schedule goes on, as a run.
   const number = iterationOf(service);

@@ -18,9 +18,6 @@ import type { Feature } from "../../../feature.js";
 export const SECRET_VARIABLES: Feature = {
   labels: SECRET_ENV_LABELS,
   use: {
-    capability: "secret-env",
-    // An older agent would start the task without its passwords.
-    byTask: ({ spec }) => hasSecretVariables(spec),
     byService: ({ spec }) => hasSecretVariables(spec?.task) && SECRET_VARIABLE,
   },
   admission: [{ paths: CHOSEN, verify: refuseNewProblems }],

@@ -10,11 +10,7 @@ import { SidecarReconciler } from "./sidecar-reconciler.js";
 export const SIDECARS: Feature = {
   labels: SIDECAR_LABELS,
   use: {
-    capability: "sidecars",
-    // An older agent would give the task a network of its own.
-    byTask: ({ spec }) => ownerName(spec) !== undefined,
     byService: ({ spec }) => ownerName(spec?.task) !== undefined && SIDECAR,
-    guardsRollback: true,
   },
   admission: [{ paths: CHOSEN, verify: checkSharing }],
   tasks: { companions: COMPANIONS },

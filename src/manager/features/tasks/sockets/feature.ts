@@ -15,7 +15,6 @@ import { markDockerServices } from "./docker-sockets.js";
 export const SOCKETS: Feature = {
   labels: SOCKET_LABELS,
   use: {
-    capability: "task-sockets",
     byService: ({ spec }) => readsSocketOnly(spec?.task) && READ_ONLY_SOCKET,
   },
   plugin({ spec }) {

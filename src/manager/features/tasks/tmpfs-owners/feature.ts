@@ -6,9 +6,6 @@ import type { Feature } from "../../../feature.js";
 
 export const TMPFS_OWNERS: Feature = {
   use: {
-    capability: "tmpfs-owners",
-    // An older agent would leave the tmpfs to root, or its engine would reject the container.
-    byTask: ({ spec }) => hasOwnedTmpfs(readWorkload(spec).settings.mounts),
     byService: ({ spec }) => hasOwnedTmpfs(readWorkload(spec?.task).settings.mounts) && OWNED_TMPFS,
   },
 };

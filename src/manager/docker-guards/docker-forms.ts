@@ -14,7 +14,7 @@ import type { Reconciler } from "../loop/control-loop.js";
 import { DirtyCheck } from "../orchestrator/dirty.js";
 import { isJob, specOf } from "../orchestrator/new-task.js";
 import type { TaskHooks } from "../orchestrator/task-hooks.js";
-import { dockerManagers, isDockerManager } from "./docker-support.js";
+import { dockerManagers, isDockerManager } from "./docker-managers.js";
 
 export class DockerForms implements Reconciler {
   readonly name = "forms for Docker";
