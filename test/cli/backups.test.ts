@@ -179,14 +179,11 @@ test("create reminds of the key, and update keeps what it is not told to change"
   t.deepEqual(peer.requests("putTarget")[1], { target, isUpdate: true });
 });
 
-test("--read-only and --take-over are sent only to a leader that follows them", async (t) => {
+test("--read-only and --take-over are sent to the leader, but not together", async (t) => {
   const { peer } = t.context;
   setBackups(t);
   peer.overrides.set("putTarget", () => ({ warnings: [] }));
   const update = (...flags: string[]) => tsctl(peer, "backup-target", "update", ...flags, "s3");
-  for (const flag of ["--read-only", "--take-over"])
-    t.regex((await update(flag)).stderr, /leader runs an older tswarm/);
-  peer.overrides.set("getBackups", () => ({ ...overview(), makerId: "own" }));
   t.is((await update("--read-only", "--take-over")).status, 2);
   for (const flag of ["--read-only", "--read-only=false", "--take-over"]) await update(flag);
   t.like(peer.requests("putTarget"), [
@@ -196,7 +193,7 @@ test("--read-only and --take-over are sent only to a leader that follows them", 
   ]);
 });
 
-test("bad input is refused by name, and an older leader is explained", async (t) => {
+test("bad input is refused by name", async (t) => {
   const refusals: Readonly<Record<string, RegExp>> = {
     "backup-target create s3 --password-secret key": /^2 --repository is required/,
     "backup-target create s3 --repository /mnt": /^2 --password-secret is required/,
@@ -210,13 +207,8 @@ test("bad input is refused by name, and an older leader is explained", async (t)
     "backup create data --cluster": /^2 specify either VOLUME or --cluster/,
     "backup create --cluster --accept-size": /^2 --accept-size applies only to the backup of a volume/,
     "backup --target s3 ls": /^2 --target: put this flag after the subcommand "ls"/,
-    "backup ls": /^1 .* earlier release of tswarm; upgrade all managers first/,
-    "backup verify data": /^1 verifying backups .* upgrade all managers first/,
     "volume create -l tswarm.backup.schedule=@daily data":
       /^2 --label: tswarm.backup.schedule has no effect when it is set with/,
-    "backup-target ls": /^1 .* earlier release of tswarm; upgrade all managers first/,
-    "volume backup data": /^1 backing up volume data .* upgrade all managers first/,
-    "volume backups data": /^1 listing backups .* upgrade all managers first/,
   };
   for (const [line, wanted] of Object.entries(refusals)) {
     const { status, stderr } = await tsctl(t.context.peer, ...line.split(" "));

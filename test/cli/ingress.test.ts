@@ -18,7 +18,7 @@ import {
   ProxyReport,
 } from "../../src/api/generated/tswarm/v1/ingress.js";
 import { AgentLinkService, AgentMessage, type ManagerMessage } from "../../src/api/generated/tswarm/v1/link.js";
-import { hasFeature } from "../../src/model/labels/node-labels.js";
+import { isTswarmAgent } from "../../src/model/labels/node-labels.js";
 import { openChannel } from "../../src/rpc/client-call.js";
 import { selfSignedCertificate } from "../../src/security/pki/self-signed.js";
 import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.js";
@@ -37,7 +37,7 @@ const ENABLE = ["ingress", "enable", "--email", "admin@example.test", "--acme-di
 /** A node that the store does not know the release of is neither chosen nor fit to be a manager of the ingress. */
 function untilDescribed(group: ManagerGroup, id: string): Promise<void> {
   const knows = ({ manager }: ManagerHost) =>
-    hasFeature(manager.store.view((read) => read.get("node", id))?.description, "http-routes");
+    isTswarmAgent(manager.store.view((read) => read.get("node", id))?.description);
   return group.until("the managers know the node's release", () => group.hosts.every(knows));
 }
 
@@ -211,7 +211,7 @@ host1   Serving   2.6.12
   t.true(recorded.every(({ Actor }) => Actor.Attributes.author));
 });
 
-test("the DNS provider's secret is checked, stays on the managers, and is kept from clients of earlier releases", async (t) => {
+test("the DNS provider's secret is checked, stays on the managers, and is kept by a request without it", async (t) => {
   const { tsctl, output, host } = await twoNodes(t);
   const secret = async (name: string, text: string) => {
     const spec = SecretSpec.fromPartial({ annotations: { name }, data: Buffer.from(text) });
@@ -371,16 +371,6 @@ test("a follower forwards the calls, and a read-only certificate may only read",
     t.is((await run("ingress", "inspect", "--format", "{{.Enabled}}")).stdout, "true\n");
 });
 
-test("a manager of an earlier release is named as the reason", async (t) => {
-  const peer = await Peer.start();
-  t.teardown(() => peer.stop());
-  for (const args of [ENABLE, ["ingress", "ls"]]) {
-    const stderr =
-      "tsctl: a manager runs an earlier release of tswarm, which has no HTTPS proxy; upgrade all managers first\n";
-    t.like(withOneLine(await tsctlOfPeer(peer, ...args)), { status: 1, stderr });
-  }
-});
-
 test("a policy reaches the proxies before the command ends, and its passwords reach no client", async (t) => {
   const { nodes, tsctl, output } = await twoNodes(t);
   await output(...ENABLE);
@@ -417,7 +407,7 @@ test("a policy reaches the proxies before the command ends, and its passwords re
 
   await output("ingress", "policy", "set", "staff", "compress=true", "--rm", "hsts");
   t.like(nodes[1].configs.at(-1), {
-    routes: [{ shares: [{ weight: 0, hiddenWeight: 100, rules: { compresses: true, hsts: "" } }] }],
+    routes: [{ shares: [{ weight: 100, rules: { compresses: true, hsts: "" } }] }],
     passwordFiles: [{ text: "anna:{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g=\n" }],
   });
   t.regex(

@@ -121,7 +121,7 @@ test("progress has the bytes and the rate, and a log gets a line only every ten 
   t.is(log, "  copying 3MiB\n  copying 3MiB: 1.95MiB sent, 200KiB/s\n");
 });
 
-test("wrong command lines, and a leader of an earlier release, get one line", async (t) => {
+test("wrong command lines, and settings that Docker's manager would ignore, get one line", async (t) => {
   const cases: readonly (readonly [line: string, status: number, message: RegExp])[] = [
     ["volume move rows", 2, /--to is required/],
     ["volume move rows --to host2 --cancel", 2, /--to cannot be combined with --cancel/],
@@ -129,12 +129,12 @@ test("wrong command lines, and a leader of an earlier release, get one line", as
     ["volume move rows --to host9", 1, /no such node: host9/],
     ["volume pin rows", 2, /--node is required/],
     ["node update --availability pause --move-volumes host1", 2, /requires --availability drain/],
-    ["volume move rows --to host2", 1, /moving a volume is not possible .* upgrade all managers/],
-    ["volume move rows --cancel", 1, /upgrade all managers/],
-    ["volume pin rows --node host2", 1, /upgrade all managers/],
-    ["volume release rows", 1, /upgrade all managers/],
-    ["node update --availability drain --move-volumes host1", 1, /upgrade all managers.*node host1 was not drained/],
-    ["service update -d --at-most-one web", 1, /tswarm.at-most-one=true is not possible .* upgrade all managers/],
+    ["node update --availability drain --move-volumes host1", 1, /node host1 was not drained/],
+    [
+      "service update -d --at-most-one web",
+      1,
+      /tswarm.at-most-one=true is not possible through one of Docker's managers/,
+    ],
     ["service update -d --publish-add 127.0.0.1:5432:5432 web", 1, /on one address is not possible/],
     ["service create -d --publish 127.0.0.1:5432:5432 -- true", 1, /on one address is not possible/],
     [

@@ -58,7 +58,6 @@ function inAllStates(t: ExecutionContext<Context>): void {
       { ...MOVE, id: id("going"), phase: Phase.COPYING, volumes: [{ name: "going" }] },
     ],
     startFirstServices: ["web"],
-    outdatedManagers: ["host2"],
   });
 }
 
@@ -153,7 +152,6 @@ test("doctor lists the volumes and services that need the operator", async (t) =
       "warn: volume gone is missing on node host1",
       "warn: volume lost is on node host4, which was removed",
       "warn: volume rows is on node host2, which is drained",
-      "warn: an older tswarm runs on host2; while such a manager is the leader, the cluster ignores pinned volumes, schedules, backups, routes and the addresses of published ports",
       "warn: an update of web starts the new task before it stops the old one, so two tasks can write to one volume at the same time",
     ],
   );

@@ -165,14 +165,13 @@ test("at a terminal, a choice among backups is asked for, and then the consent",
   );
 });
 
-test("wrong command lines, and a leader of an earlier release, get one line", async (t) => {
+test("wrong command lines get one line", async (t) => {
   const cases: readonly (readonly [line: string, status: number, message: RegExp])[] = [
     ["rows --at yesterday", 2, /--at: "yesterday" is not a valid time/],
     ["rows --at 1h --backup 0a", 2, /--at cannot be combined with --backup/],
     ["rows --as /srv", 2, /--as: "\/srv" includes invalid characters/],
     ["rows --cancel --to host2", 2, /--to cannot be combined with --cancel/],
     ["rows --to host9", 1, /no such node: host9/],
-    ["rows", 1, /restoring a volume is not possible .* upgrade all managers/],
   ];
   for (const [line, status, message] of cases) {
     const outcome = await restore(t, line);

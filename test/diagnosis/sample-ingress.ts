@@ -8,11 +8,12 @@ import { resultsLabel } from "../../src/model/ingress/check-results.js";
 import { serviceRouting } from "../../src/model/ingress/http-routes.js";
 import { CHECK_RESULTS_LABEL } from "../../src/model/labels/task-label.js";
 import type { ClusterObjects } from "../../src/operations/snapshot/cluster-snapshot.js";
+import { AGENT_LABELS } from "../agent-labels.js";
 import { ago, node, service, task } from "./sample-cluster.js";
 
 export const DAY = 86_400;
 export const SHOP = "shop.example.com";
-export const H1 = node("h1", {}, { "tswarm.features": "http-routes" });
+export const H1 = node("h1", {}, AGENT_LABELS);
 
 type StatusFields = Parameters<typeof IngressStatus.fromPartial>[0];
 type CertificateFields = Parameters<typeof CertificateStatus.fromPartial>[0];

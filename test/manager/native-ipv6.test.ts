@@ -13,7 +13,7 @@ import { hasPlugins, neededPlugins } from "../../src/manager/scheduler/plugins.j
 import { requirementsOf } from "../../src/manager/scheduler/requirements.js";
 import { NATIVE_IPV6_LABEL } from "../../src/model/ports/native-ipv6.js";
 import { specWarnings } from "../../src/model/spec-warnings.js";
-import { unknownToOlderLeader } from "../../src/operations/warnings/older-leader.js";
+import { newGuardedSetting } from "../../src/operations/warnings/guarded-settings.js";
 import { OLDER_AGENT } from "../load-balancer-labels.js";
 import { refusedAs } from "./control/refused-as.js";
 import { type PartialServiceSpec, processService, TestCluster } from "./test-cluster.js";
@@ -84,7 +84,7 @@ test("an older node that joins later gets no task and no promotion, and does not
     [false, true],
   );
   t.like(requirementsOf(task, "spread", FEATURES), { needsIpv6: true, notOnDocker: "the label tswarm.ports.ipv6" });
-  t.truthy(unknownToOlderLeader(mail("native"), mail("relay")));
+  t.truthy(newGuardedSetting(mail("native"), mail("relay")));
 });
 
 test("a label that cannot take effect is refused, or named", async (t) => {

@@ -10,7 +10,6 @@ import { ENGINE_PROBLEM_LABEL } from "../../src/model/labels/node-labels.js";
 import { readNodeNotes } from "../../src/model/status/node-notes.js";
 import {
   engineProblemKind,
-  needsUpgrade,
   readClosedReason,
   readUnmetClaim,
   wasCanceled,
@@ -22,7 +21,6 @@ import { garbled } from "./garbled.js";
 
 const code = await garbled<
   typeof import("../../src/manager/features/images/cluster-images/copy-plan.js") &
-    typeof import("../../src/manager/features/ingress/proxy-status.js") &
     typeof import("../../src/manager/features/ingress/route-table.js") &
     typeof import("../manager/volumes/volume-world.js") &
     typeof import("../../src/manager/dispatcher/node-liveness.js") &
@@ -33,27 +31,21 @@ const code = await garbled<
   "src/manager/dispatcher/registrar.ts",
   "src/model/status/node-notes.ts",
   "src/manager/features/images/cluster-images/copy-plan.ts",
-  "src/manager/features/ingress/proxy-status.ts",
   "src/manager/features/ingress/route-table.ts",
   "test/manager/volumes/volume-world.ts",
 ]);
 
-test("a closed route, a missing fallback and an outdated proxy are told apart", async (t) => {
+test("a closed route and a missing fallback are told apart", async (t) => {
   const { store } = await proxyWorld();
   await store.update((tx) => {
-    putSettings(tx, enabled({ proxyProtocol: { senders: [] } }));
+    putSettings(tx, enabled());
     tx.create("service", routedService("a", { "tswarm.http.host": "a.test", "tswarm.http.policy": "sso" }));
     tx.create("service", routedService("b", { "tswarm.http.host": "b.test", "tswarm.http.fallback": "gone" }));
-    const node = structuredClone(tx.get("node", "n1")!);
-    node.description!.engine!.labels["tswarm.features"] = "http-routes";
-    tx.update("node", node);
   });
   const { routes, unmet: claims } = store.view(code.routeTable);
   const unmet = claims.map((one) => UnmetRoute.fromPartial({ hasRemedy: false, ...one }));
   t.like(unmet.map(readUnmetClaim), [{ isClosed: true }, { isClosed: false, hasRemedy: true }]);
   t.regex(readClosedReason(routes[0]!.shares[0]!.rules!.closedBecause, unmet).command ?? "", / sso /);
-  const progress = { isCurrent: true, owesSinceMs: undefined, problem: "", version: "" };
-  t.like(store.view((read) => code.proxyStatuses(read, () => progress, 0, routes)).map(needsUpgrade), [true, false]);
 });
 
 test("a clone, a broken path and a restart are told apart in a node's status", async (t) => {

@@ -146,7 +146,7 @@ export class NodeRestore {
     const host = { nodeId, folder: join(context.folder, "restic"), unitFolder, noHostAccess };
     const restic = new Restic(host, repository, this.#name);
     const isOfHost = directoryOf(this.#name) !== undefined;
-    // An older node or leader on the way drops what a snapshot says of its file.
+    // A snapshot that 0.6.0 has recorded in the cluster's state says nothing of its file.
     const backups = takesLabels || (isOfHost && !snapshot.file) ? await restic.backups(signal) : [];
     const stored = backups.find(({ id }) => id === snapshot.id);
     const labels = (takesLabels ? stored?.labels : undefined) ?? given;

@@ -271,7 +271,7 @@ export class Restic {
     await this.#readBackup(id, { args, read: (output) => pipeline(output, to) }, signal);
   }
 
-  /** The cluster for which it runs; undefined under a leader of 0.3.0 or earlier. */
+  /** The cluster for which it runs; undefined where a repository is read without a cluster. */
   get maker(): Maker | undefined {
     return this.#repository.maker;
   }

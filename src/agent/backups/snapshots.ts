@@ -14,7 +14,7 @@ export const STATE_FILE = "state";
 
 /**
  * "prepare" is no backup: it is what a first pass leaves, or a snapshot that is noted as faulty. "change" is a backup
- * of the state that follows a change. Releases up to 0.6.0 skip that kind, so their retention does not count it.
+ * of the state that follows a change.
  */
 export type SnapshotKind = "stopped" | "live" | "dump" | "change" | "prepare";
 

@@ -2,7 +2,7 @@
 import type { ProxyRoute } from "../../api/generated/tswarm/v1/ingress.js";
 import type { ProxySettings } from "./wanted.js";
 
-const nameOf = ({ host, path, hiddenPath }: ProxyRoute): string => `${host} ${hiddenPath ?? path}`;
+const nameOf = ({ host, path }: ProxyRoute): string => `${host} ${path}`;
 
 /** Returns the leader's settings, with the served routes of the kept services, their passwords and certificates. */
 export function keepingRoutes(sent: ProxySettings, served: ProxySettings, kept: ReadonlySet<string>): ProxySettings {

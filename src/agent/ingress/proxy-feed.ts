@@ -1,5 +1,6 @@
 /** Puts together what the leader sends a proxy node over one link. This module is pure. */
 import type { ProxyUpdate } from "../../api/generated/tswarm/v1/ingress.js";
+import { withoutDisguise } from "./disguised-routes.js";
 import type { ProxySettings } from "./wanted.js";
 
 export interface ReceivedConfig {
@@ -21,7 +22,9 @@ export class ProxyFeed {
       if (this.#certificates.size < MAX_CERTIFICATES) this.#certificates.set(id, Uint8Array.from(pem));
     }
     if (!config) return undefined;
-    const { revision, isEnabled, trustedProxies, routes, challenges, passwordFiles } = config;
+    const { revision, isEnabled, trustedProxies, challenges, passwordFiles } = config;
+    // COMPAT(0.7.0): its leader sends some routes in disguise.
+    const routes = withoutDisguise(config.routes);
     const hosts = new Map<string, string>();
     const named = new Map<string, Uint8Array>();
     for (const { host, certificateId } of isEnabled ? config.hosts : []) {

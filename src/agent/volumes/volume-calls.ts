@@ -43,14 +43,12 @@ export function volumeAccess(volumes: NodeVolumes, noHostAccess = false, listene
       ]);
       const { vacant, problem = listed.problem ?? "" } = searched;
       const files = searched.volumes.filter(({ isFile }) => isFile);
-      // COMPAT(0.6.0): its tsctl would take such a volume for a folder. A leader must still find one that is pinned.
       const refused = takesFiles ? [] : files;
-      const recorded = refused.length > 0 ? volumes.directories.names : [];
       const refusals = { ...searched.refusals };
       for (const { name, mountpoint } of refused) refusals[name] = `${mountpoint} is not a directory`;
       const found = [
         ...listed.volumes.filter((one) => !names.includes(one.name)),
-        ...searched.volumes.filter((one) => !refused.includes(one) || recorded.includes(one.name)),
+        ...searched.volumes.filter((one) => !refused.includes(one)),
       ];
       const usage = withUsage ? await measureVolumes(found, USAGE_LIMIT_MS) : undefined;
       const ids = withCopyIds ? await copyIds(found) : undefined;

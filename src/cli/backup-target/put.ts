@@ -4,9 +4,8 @@ import { BackupsService, BackupTarget } from "../../api/generated/tswarm/v1/back
 import { DEFAULT_KEEP } from "../../model/backups/labels.js";
 import { FILE_PURPOSES } from "../../model/backups/repository-settings.js";
 import { findBackups, getBackups } from "../../operations/backups/calls.js";
-import { requireSupport } from "../../operations/volumes/pins.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
-import { CommandError, UsageError } from "../failure.js";
+import { UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import type { Action, Invocation } from "../invocation.js";
 import { printChanged } from "../render/list.js";
@@ -48,14 +47,8 @@ const updateTarget: Action = async (invocation) => {
 
 async function putTarget(invocation: Invocation, target: BackupTarget, isUpdate: boolean): Promise<void> {
   const connection = await invocation.connect();
-  if ((target.takesOver || target.isReadOnly) && (await getBackups(connection)).makerId === undefined) {
-    const flag = target.takesOver ? "--take-over" : "--read-only";
-    throw new CommandError(
-      `${flag}: the leader runs an older tswarm, which would ignore this flag; upgrade the managers first`,
-    );
-  }
   const call = connection.call(BackupsService.putTarget, { target, isUpdate }, invocation.settings.longTimeoutMs);
-  printWarnings(invocation.terminal, (await requireSupport("using backups", call)).warnings);
+  printWarnings(invocation.terminal, (await call).warnings);
   printChanged(invocation, [{ id: target.name, name: target.name }], "name");
 }
 

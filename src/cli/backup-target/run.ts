@@ -18,7 +18,6 @@ import { ClientError } from "../../operations/failure.js";
 import { nameList } from "../../operations/name-list.js";
 import { listServices, serviceName } from "../../operations/objects.js";
 import type { PollOptions } from "../../operations/poll.js";
-import { requireSupport } from "../../operations/volumes/pins.js";
 import { applyBudgetFlag } from "../budget-flag.js";
 import { CommandError } from "../failure.js";
 import type { Invocation } from "../invocation.js";
@@ -49,10 +48,7 @@ export async function runBackup(invocation: Invocation, subject: BackupSubject):
     acceptsSize: flags.acceptSize === true || undefined,
     createsRepository: flags.newRepository === true || undefined,
   };
-  const start = () => {
-    const call = connection.call(BackupsService.startBackup, request, settings.longTimeoutMs);
-    return requireSupport(`backing up ${subjectText(subject)}`, call);
-  };
+  const start = () => connection.call(BackupsService.startBackup, request, settings.longTimeoutMs);
   let started = await start();
   if (missesNewWrites(started)) {
     await waitForEarlier(invocation, connection, started);

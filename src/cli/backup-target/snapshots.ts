@@ -6,7 +6,6 @@ import { type BackupSubject, subjectText } from "../../model/backups/health.js";
 import { isOwn, makerId, originOf, shortMakerId } from "../../model/backups/makers.js";
 import { findBackups } from "../../operations/backups/calls.js";
 import { consistencyText, shortSnapshotId } from "../../operations/backups/wording.js";
-import { requireSupport } from "../../operations/volumes/pins.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { nonEmpty } from "../flag-reader.js";
 import type { Invocation } from "../invocation.js";
@@ -17,8 +16,11 @@ import { formatRoughSize } from "../values/amount.js";
 /** Prints the backups, the newest first. */
 export async function printSnapshots(invocation: Invocation, subject: BackupSubject): Promise<undefined> {
   const connection = await invocation.connect();
-  const call = connection.call(BackupsService.listSnapshots, subject, invocation.settings.longTimeoutMs);
-  const { target, snapshots, maker } = await requireSupport("listing backups", call);
+  const { target, snapshots, maker } = await connection.call(
+    BackupsService.listSnapshots,
+    subject,
+    invocation.settings.longTimeoutMs,
+  );
   const isOther = (one: Snapshot) => Boolean(maker && one.maker && !isOwn(maker, originOf(one)));
   const makerCell = (one: Snapshot) => (isOther(one) ? shortMakerId(makerId(one)) : one.maker ? "own" : "");
   const nowMs = invocation.terminal.now();

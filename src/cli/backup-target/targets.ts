@@ -10,7 +10,6 @@ import { shortMakerId } from "../../model/backups/makers.js";
 import { getBackups } from "../../operations/backups/calls.js";
 import { NotFoundError } from "../../operations/failure.js";
 import { byName } from "../../operations/objects.js";
-import { requireSupport } from "../../operations/volumes/pins.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { inspectEach } from "../inspect.js";
 import type { Action } from "../invocation.js";
@@ -138,8 +137,7 @@ export const TARGET_RM_COMMAND: CommandDefinition = {
     command.option("-f, --force", "Also remove a target to which volumes are backed up");
   },
   run: removeAction(async (connection, name, { force }) => {
-    const call = connection.call(BackupsService.removeTarget, { name, force: force === true });
-    await requireSupport("using backups", call);
+    await connection.call(BackupsService.removeTarget, { name, force: force === true });
     return { id: name, name };
   }),
 };

@@ -9,7 +9,6 @@ import {
 import { timestampMs, utcText } from "../../api/time.js";
 import { within } from "../../async/timeout.js";
 import { FETCH_STALL_MS, pathInVolume } from "../../model/backups/files.js";
-import { requireSupport } from "../../operations/volumes/pins.js";
 import { CommandError, ExitCode, UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import type { Invocation } from "../invocation.js";
@@ -63,7 +62,7 @@ export async function openBackup(
   const connection = await invocation.connect();
   const parts = connection.stream(BackupFilesService.read, request, signal)[Symbol.asyncIterator]();
   const next = async (): Promise<BackupPart["part"]> => {
-    const result = await within(SILENCE_MS, requireSupport("reading files from a backup", parts.next()));
+    const result = await within(SILENCE_MS, parts.next());
     if (signal?.aborted) throw new CommandError("interrupted", ExitCode.interrupted);
     if (!result)
       throw new CommandError(

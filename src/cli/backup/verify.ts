@@ -5,7 +5,6 @@ import { damageText, subjectText } from "../../model/backups/health.js";
 import { backupCommand } from "../../operations/backups/wording.js";
 import { unlessFailed } from "../../operations/failure.js";
 import { pollOperation } from "../../operations/volumes/operation-polls.js";
-import { requireSupport } from "../../operations/volumes/pins.js";
 import { progressText } from "../backup-target/run-display.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError } from "../failure.js";
@@ -39,8 +38,7 @@ async function readAllData(invocation: Invocation): Promise<VerifyBackupsRespons
   const manager = await invocation.connect();
   const lines = flags.quiet === true ? undefined : new StepLines(terminal);
   const ask = async (connection = manager) => {
-    const call = connection.call(BackupsService.verifyBackups, request, settings.longTimeoutMs);
-    const answer = await requireSupport("verifying backups", call);
+    const answer = await connection.call(BackupsService.verifyBackups, request, settings.longTimeoutMs);
     request.hasBegun = answer.nodeName !== "";
     return answer;
   };

@@ -25,7 +25,7 @@ export async function checkVolumes(invocation: Invocation, hasManager: boolean):
     const pins = await listPins(connection);
     const listing = pins.pins.length > 0 ? await findKnownVolumes(connection, { withUsage: false }) : undefined;
     const ofPins = listing ? checkPins(listing, invocation.terminal.now()) : [];
-    return [rsync, ...ofPins, ...checkManagers(pins), ...checkStartFirst(pins)];
+    return [rsync, ...ofPins, ...checkStartFirst(pins)];
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
     return [rsync, PINS.unknown("no-answer", error.message)];
@@ -71,15 +71,6 @@ function checkPins({ volumes, nodes, pins }: KnownListing, nowMs: number): reado
   if (more > 0) listed.push(PINS.warning("more", say`${more} more have problems`, { command: "tsctl volume ls" }));
   // The remedy is the whole line of `tsctl volume ls`.
   return listed.map(({ code, message, advice }) => PINS.warning(code, message, say`${message}: ${advice}`));
-}
-
-/** No check keeps an older version from joining with the manager token, or from being installed on a manager. */
-function checkManagers({ outdatedManagers }: Pins): readonly DoctorFinding[] {
-  if (outdatedManagers.length === 0) return [];
-  const names = outdatedManagers.join(", ");
-  const { warning } = about("managers", { describe: "every manager runs this release" });
-  const found = say`an older tswarm runs on ${names}; while such a manager is the leader, the cluster ignores pinned volumes, schedules, backups, routes and the addresses of published ports`;
-  return [warning("outdated", found, say`upgrade tswarm on ${names}`)];
 }
 
 function checkStartFirst({ startFirstServices }: Pins): readonly DoctorFinding[] {

@@ -11,7 +11,7 @@ import { printMessage } from "../render/message.js";
 import { printWarnings } from "../render/warnings.js";
 import { readPem } from "../values/bounded-file.js";
 import { parseConstraint } from "../values/text.js";
-import { addAccessLogFlags, checkAccessLog, readAccessLogFlags } from "./access-log-flags.js";
+import { addAccessLogFlags, readAccessLogFlags } from "./access-log-flags.js";
 import { printOutcome } from "./inspect.js";
 import { checkSenders } from "./proxy-protocol.js";
 import { laggards, printLaggards, waitForProxies } from "./wait.js";
@@ -38,14 +38,8 @@ const enableIngress: Action = async (invocation) => {
       "--email is required to get certificates from an ACME authority such as Let's Encrypt; the address becomes the contact of the cluster's account with that authority",
     );
   });
-  if (change.after.dns?.provider && !change.before.dns && !(await requireIngress(connection)).settings?.dns) {
-    throw new CommandError(
-      "the --dns flags were not saved, because a manager runs an earlier release of tswarm; upgrade all managers, then run this command again",
-    );
-  }
   printWarnings(terminal, warningsOf(change, named));
   if (named.proxyProtocol?.senders.length) await checkSenders(invocation, connection);
-  if (named.logsAccess) await checkAccessLog(invocation, connection);
   if (!flags.isSet("--quiet") && change.after.email === "") {
     if (!change.before.isEnabled) printMessage(terminal, WITHOUT_ACME);
   } else if (!flags.isSet("--quiet") && isNewAuthority(change)) {

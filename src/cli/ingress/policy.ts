@@ -2,7 +2,7 @@
 import type { Command } from "commander";
 import { IngressService, type PolicyResponse, type PolicyStatus } from "../../api/generated/tswarm/v1/ingress.js";
 import { allowNoneWarning, NONE } from "../../model/ingress/http-settings.js";
-import { explainOutdated, requireIngress } from "../../operations/ingress/status.js";
+import { requireIngress } from "../../operations/ingress/status.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
 import { CommandError, UsageError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
@@ -86,7 +86,7 @@ function readSettings(pairs: readonly string[]): Record<string, string> {
 async function change(invocation: Invocation, name: string, write: () => Promise<PolicyResponse>): Promise<undefined> {
   const connection = await invocation.connect();
   const known = new Set((await requireIngress(connection)).unmet.map(({ text }) => text));
-  const { warnings } = await write().catch((error) => explainOutdated(error, "policies"));
+  const { warnings } = await write();
   printWarnings(invocation.terminal, warnings);
   const isDetached = invocation.flags.detach === true;
   const status = isDetached ? await requireIngress(connection) : await waitForProxies(invocation);

@@ -6,22 +6,15 @@ import type { Connection } from "../../operations/connection.js";
 import { requireIngress } from "../../operations/ingress/status.js";
 import { nameList } from "../../operations/name-list.js";
 import { listNodes, nodeName } from "../../operations/objects.js";
-import { CommandError } from "../failure.js";
 import type { Invocation } from "../invocation.js";
 import { printWarnings } from "../render/warnings.js";
 
 /**
  * Warns of senders that tasks can be. A task reaches its own node from the gateway bridge, and any other from the
  * address of its node.
- * @throws CommandError
  */
 export async function checkSenders({ terminal }: Invocation, connection: Connection): Promise<void> {
-  const senders = (await requireIngress(connection)).settings?.proxyProtocol?.senders;
-  if (!senders) {
-    throw new CommandError(
-      "the PROXY protocol is still off, because the leading manager runs an earlier release of tswarm; upgrade all managers, then run this command again",
-    );
-  }
+  const senders = (await requireIngress(connection)).settings?.proxyProtocol?.senders ?? [];
   const isCovered = (text: string): boolean => {
     const range = rangeOf(text);
     return range !== undefined && senders.some((sender) => overlaps(rangeOf(sender)!, range));

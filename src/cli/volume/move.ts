@@ -3,7 +3,6 @@ import { unlessFailed } from "../../operations/failure.js";
 import { findNode, nodeName } from "../../operations/objects.js";
 import { movedText, untilCleanedUp } from "../../operations/volumes/follow-move.js";
 import { leftByMove } from "../../operations/volumes/left-data-warnings.js";
-import { requireSupport } from "../../operations/volumes/pins.js";
 import { addBudgetFlag, applyBudgetFlag } from "../budget-flag.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, UsageError } from "../failure.js";
@@ -31,10 +30,7 @@ const moveVolume: Action = async (invocation) => {
   const node = await findNode(connection, target);
   await warnOfVolumeStop(invocation, connection, name, node.id);
   const request = { name, toNodeId: node.id };
-  const { move } = await requireSupport(
-    "moving a volume",
-    connection.call(VolumePinsService.startMove, request, invocation.settings.longTimeoutMs),
-  );
+  const { move } = await connection.call(VolumePinsService.startMove, request, invocation.settings.longTimeoutMs);
   await applyBudgetFlag(invocation, connection, { $case: "volume", value: name });
   if (move) printWarnings(invocation.terminal, (await unlessFailed(leftByMove(connection, move))) ?? []);
   if (!move) {
@@ -51,7 +47,7 @@ const moveVolume: Action = async (invocation) => {
 
 async function cancelMove(invocation: Invocation, name: string): Promise<undefined> {
   const connection = await invocation.connect();
-  const { move } = await requireSupport("cancelling a move", connection.call(VolumePinsService.cancelMove, { name }));
+  const { move } = await connection.call(VolumePinsService.cancelMove, { name });
   if (!move) throw new CommandError(`volume ${name} is not being moved`);
   if (invocation.flags.detach !== true) {
     const { terminal, settings } = invocation;

@@ -1,7 +1,6 @@
 /** Implements `tsctl volume pin`, which chooses the copy that tasks use, and `volume release`, which unpins one. */
 import { VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { findNode } from "../../operations/objects.js";
-import { requireSupport } from "../../operations/volumes/pins.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
@@ -22,7 +21,7 @@ const pinVolume: Action = async (invocation) => {
   const connection = await invocation.connect();
   const request = { name, nodeId: (await findNode(connection, wanted)).id };
   const call = connection.call(VolumePinsService.pin, request, invocation.settings.longTimeoutMs);
-  printWarnings(invocation.terminal, (await requireSupport("pinning a volume", call)).warnings);
+  printWarnings(invocation.terminal, (await call).warnings);
   printChanged(invocation, [{ id: name, name }], "name");
 };
 
@@ -45,7 +44,7 @@ const unpinVolume: Action = async (invocation) => {
   const name = volumeArgument(invocation);
   const connection = await invocation.connect();
   const call = connection.call(VolumePinsService.release, { name }, invocation.settings.longTimeoutMs);
-  printWarnings(invocation.terminal, (await requireSupport("releasing a volume", call)).warnings);
+  printWarnings(invocation.terminal, (await call).warnings);
   printChanged(invocation, [{ id: name, name }], "name");
 };
 

@@ -12,7 +12,6 @@ import { untilRestoreEnded } from "../../operations/backups/restores.js";
 import type { Connection } from "../../operations/connection.js";
 import { unlessFailed } from "../../operations/failure.js";
 import { findNode } from "../../operations/objects.js";
-import { requireSupport } from "../../operations/volumes/pins.js";
 import { addChoiceFlags } from "../backup/read-backup.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, DECLINED, UsageError } from "../failure.js";
@@ -80,8 +79,7 @@ async function startRestore(
 ): Promise<VolumeRestore> {
   const { terminal, settings } = invocation;
   const timeoutMs = Math.max(settings.longTimeoutMs, START_TIMEOUT_MS);
-  const start = (asked: StartRestoreRequest) =>
-    requireSupport("restoring a volume", connection.call(RestoresService.startRestore, asked, timeoutMs));
+  const start = (asked: StartRestoreRequest) => connection.call(RestoresService.startRestore, asked, timeoutMs);
   const answers = terminal.input.isTerminal ? new Answers(terminal) : undefined;
   try {
     return await agree(invocation, start, request, answers);
@@ -121,8 +119,7 @@ async function agree(
 async function cancelRestore(invocation: Invocation, volume: string): Promise<undefined> {
   const { terminal, settings, flags } = invocation;
   const connection = await invocation.connect();
-  const call = connection.call(RestoresService.cancelRestore, { volume });
-  const restore = await requireSupport("cancelling a restore", call);
+  const restore = await connection.call(RestoresService.cancelRestore, { volume });
   if (flags.detach !== true) {
     const signal = new AbortController().signal;
     await untilRestoreEnded(connection, restore, { now: terminal.now, signal, waitTimeoutMs: settings.waitTimeoutMs });

@@ -107,7 +107,7 @@ function globalNodes({ snapshot, service: { spec } }: ServiceCase): readonly str
   return matchingNodes(snapshot.nodes.values(), spec.task?.placement?.constraints ?? []).map(({ id }) => id);
 }
 
-/** The leader refuses such labels, but a leader of Docker or of an older version stores them. */
+/** The leader refuses such labels, but a leader of Docker or of an earlier release may have stored them. */
 function unreadableLabels({ snapshot, service }: ServiceCase): RouteFault | undefined {
   try {
     parseHttpRouting(service.spec?.annotations?.labels ?? {});

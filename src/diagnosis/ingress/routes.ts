@@ -52,7 +52,7 @@ export interface Routes {
 }
 
 export const INGRESS_UNKNOWN =
-  "the leader has not reported on the HTTPS proxy; there may be no leader, or the leader runs Docker or an earlier release of tswarm";
+  "the leader has not reported on the HTTPS proxy; there may be no leader, or the leader runs Docker";
 
 const ROUTES = new WeakMap<ClusterSnapshot, Routes>();
 

@@ -18,7 +18,7 @@ import {
 import { isPublicAddress } from "../../model/network/public-address.js";
 import { faultyDisksOf } from "../../model/nodes/disk-faults.js";
 import { pathNotesOf, readNodeNotes } from "../../model/status/node-notes.js";
-import { engineProblemKind, needsUpgrade } from "../../model/status/sentence-facts.js";
+import { engineProblemKind } from "../../model/status/sentence-facts.js";
 import { isWanted, stateOf } from "../../model/task-states.js";
 import { containerOf } from "../../model/workload.js";
 import { nameList } from "../../operations/name-list.js";
@@ -131,9 +131,8 @@ export function nodeDiagnosis(snapshot: ClusterSnapshot, nowMs: number): (node: 
     const proxy = proxies.get(node.id);
     if (proxy?.problem) {
       const outage = hasProxy ? {} : ({ severity: "error", affected: servicesOf(routes).map(serviceSubject) } as const);
-      const remedy = needsUpgrade(proxy) ? "apt install ./tswarm_NEWER.deb" : "tsctl doctor";
       const withoutProxy = isDockerNode(node.description) ? INSPECT_INGRESS : tsctl("upgrade");
-      const command = hasFeature(node.description, "http-routes") ? onHost(node, remedy) : withoutProxy;
+      const command = hasFeature(node.description, "http-routes") ? onHost(node, "tsctl doctor") : withoutProxy;
       add("proxy", "its HTTPS proxy does not serve the current routes", proxy.problem, command, outage);
     }
     const { kind, text } = readNodeNotes(node.status);

@@ -102,7 +102,7 @@ function problemOf(snapshot: ClusterSnapshot, status: BackupStatus, nowMs: numbe
   const summary = volume === "" ? `${ofCluster ?? fault.summary} (target ${target})` : fault.summary;
   const cause = readable(snapshot, fault.cause);
   const isOfRun = volume !== "" && (kind === "failed" || kind === "unpruned");
-  // COMPAT(0.5.0): such a leader names the node only in the error.
+  // A run that 0.5.0 has recorded names the node only in the error.
   const blamed = run?.blamesNode === undefined ? nodesNamedIn(snapshot, cause) : run.blamesNode ? [run.nodeId] : [];
   return {
     ...about,

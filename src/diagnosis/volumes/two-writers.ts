@@ -1,4 +1,4 @@
-/** Finds two database servers that write to one copy of a volume, which an older leader allowed. It is pure. */
+/** Finds two database servers that write to one copy of a volume, which Docker or an earlier release has started. It is pure. */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { compareTimes } from "../../api/time.js";

@@ -177,7 +177,7 @@ function isRenamed(service: Service, former: string, { snapshot, name, pin }: Vo
     )
   )
     return false;
-  // COMPAT(0.6.0): an older leader has not recorded when the stack was removed.
+  // A pin of 0.6.0 does not say when the stack was removed.
   const removedMs = pin.stackRemoved ? timestampMs(pin.stackRemoved) : Number.NEGATIVE_INFINITY;
   return services.every(({ meta }) => timestampMs(meta?.createdAt) > removedMs - OVERLAP_MS);
 }

@@ -1,8 +1,4 @@
-/** The sentences in which a node names a bad backup. Older leaders match them, so they must not change. Pure. */
-
-export const FAULTY_BACKUP = /; the faulty backup (\w+) is still in /;
-export const UNREADABLE_BACKUP = /backup (\w+) cannot be restored, because (.*?)(?:: choose another|$)/;
-export const BACKUP_FAULTS: readonly RegExp[] = [FAULTY_BACKUP, UNREADABLE_BACKUP];
+/** The sentences in which a node names a bad backup. Pure. */
 
 /** @param cause why the snapshot is no backup @param repository its name */
 export function faultyBackupText(id: string, cause: string, repository: string): string {

@@ -44,7 +44,7 @@ export function isOwn(self: Maker, { maker, timeMs }: BackupOrigin): boolean {
  * Chooses the snapshots that a cluster may remove: those that it has made, and those that it has inherited, unless a cluster that it has not replaced owns
  * them too. A restored cluster may be a copy, so it gives the original time to show that by a backup.
  * @param snapshots the oldest first
- * @param self undefined under a leader of 0.3.0 or earlier
+ * @param self without it, only the backups that name no maker count
  * @returns also the last snapshot of a cluster that keeps it from removing inherited ones
  */
 export function removableBackups<T extends BackupOrigin>(

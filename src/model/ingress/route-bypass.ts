@@ -5,7 +5,7 @@ import type { RouteRules } from "../../api/generated/tswarm/v1/route_rules.js";
 import { ALLOW_FROM_LABEL, allowListOf } from "../network/allow-lists.js";
 import { isAbout, transportPort } from "../network/list-ports.js";
 import { restrictionOf } from "../ports/publish-label.js";
-import { isProtected } from "./released-proxy.js";
+import { isProtected } from "./route-protection.js";
 
 /**
  * A port that is published only on some addresses, or to some clients, has its own access rule, and does not count.

@@ -72,8 +72,3 @@ export function sampleRequests(marked: string): readonly string[] {
   const below = matchOf(marked) === "starts-with" || bare === "/" ? `${bare}%` : `${bare}/%`;
   return matchOf(marked) === "exact" ? [bare] : [bare, below];
 }
-
-/** Returns the longest path of whole segments that covers all that a path matches. */
-export function enclosingPath(marked: string): string {
-  return barePath(marked).replace(matchOf(marked) === "starts-with" ? /\/[^/]*$/ : /\/$/, "") || "/";
-}

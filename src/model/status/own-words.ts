@@ -2,7 +2,6 @@
  * Tells the fixed words of a stored sentence from its free text. A sentence whose values are hidden is stored or sent
  * on, and read again, so it has to keep the words that its readers look for. This module is pure.
  */
-import { BACKUP_FAULTS } from "../backups/fault-texts.js";
 import { ENGINE_REASONS, MISSING_PROGRAM, NO_SUCH_FILE, OUTSIDE_ENDS, WRITE_ERROR } from "./failure-reasons.js";
 import { COMMAND_END, outputStart } from "./program-output.js";
 import { NODE_REASONS } from "./report-from-sentences.js";
@@ -27,7 +26,7 @@ const BEFORE_OUTPUT: readonly RegExp[] = [
 
 const NOT_FOUND = new RegExp(`status 127: (.*?)${NO_SUCH_FILE.source}|exited with status 127$`);
 /** These are also read in a program's output, or after it. */
-const ANYWHERE: readonly RegExp[] = [...MISSING_PROGRAM, NOT_FOUND, WRITE_ERROR, ...BACKUP_FAULTS].map(withIndices);
+const ANYWHERE: readonly RegExp[] = [...MISSING_PROGRAM, NOT_FOUND, WRITE_ERROR].map(withIndices);
 
 /** Replaces parts of a sentence, except for the fixed words in them. The sentence may quote the error of a task. */
 export function replaceFreeText(sentence: string, spans: readonly Span[], replacement: string): string {

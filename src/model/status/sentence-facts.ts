@@ -6,10 +6,9 @@
 import type { CallRefusal } from "../../api/call-refusal.js";
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { DrainPlan_Move } from "../../api/generated/tswarm/v1/drains.js";
-import type { ProxyStatus, RouteClosure, UnmetRoute } from "../../api/generated/tswarm/v1/ingress.js";
+import type { RouteClosure, UnmetRoute } from "../../api/generated/tswarm/v1/ingress.js";
 import { MembersResponse_Cause as Cause } from "../../api/generated/tswarm/v1/members.js";
 import type { CheckServiceResponse, ForeseenWait, VolumeMove } from "../../api/generated/tswarm/v1/volume_pins.js";
-import { FAULTY_BACKUP, UNREADABLE_BACKUP } from "../backups/fault-texts.js";
 import { ENGINE_PROBLEM_LABEL, ENGINE_UNPROVEN } from "../labels/node-labels.js";
 import { readRefusal } from "./refusal.js";
 import { PHRASE, says } from "./sentences.js";
@@ -20,8 +19,6 @@ const SENTENCES: Partial<Record<CallRefusal["kind"], RegExp>> = {
   "node-lacks-call": /^the node's/,
   "in-use": /\bin use by\b/,
   "lost-image": /push the image again/,
-  "faulty-backup": FAULTY_BACKUP,
-  "unreadable-backup": UNREADABLE_BACKUP,
 };
 const WITH_COMMAND = new RegExp(`^(.*): ${PHRASE.createWith} "(.*)"$`);
 const USING_TASK = /is in use by task (\w+)$/;
@@ -31,7 +28,7 @@ export function refusalOf(error: unknown, kind: CallRefusal["kind"]): CallRefusa
   const { message = "", refusal } = (error ?? {}) as { readonly message?: string; readonly refusal?: CallRefusal };
   if (refusal) return refusal.kind === kind ? refusal : undefined;
   const found = SENTENCES[kind]?.exec(message);
-  return found ? { kind, backupId: found[1], cause: found[2], taskId: USING_TASK.exec(message)?.[1] } : undefined;
+  return found ? { kind, taskId: USING_TASK.exec(message)?.[1] } : undefined;
 }
 
 /** Whether a drain's move would be refused only because each other node has another budget member. */
@@ -65,10 +62,6 @@ export function readClosedReason(
 export function readUnmetClaim({ text, closure, hasRemedy }: UnmetRoute): { isClosed: boolean; hasRemedy: boolean } {
   if (hasRemedy !== undefined) return { isClosed: closure !== undefined, hasRemedy };
   return { isClosed: /^route \S+ is closed/.test(text), hasRemedy: text.includes(": give ") };
-}
-
-export function needsUpgrade(proxy: ProxyStatus): boolean {
-  return proxy.needsUpgrade ?? says(proxy.problem, "earlierRelease");
 }
 
 export function wasCanceled(move: VolumeMove): boolean {

@@ -9,7 +9,6 @@ export const PHRASE = {
   pullNever: "the pull policy is never",
   pushAgain: "push the image again",
   engineHangs: "has not responded",
-  earlierRelease: "runs an earlier release",
   clonedNode: "has the identity of this node",
   moveCanceled: "the move was canceled",
   createWith: "create it with",

@@ -10,12 +10,10 @@ import {
 import type { Connection } from "../connection.js";
 import type { PollOptions } from "../poll.js";
 import { pollCleanUp } from "../volumes/operation-polls.js";
-import { requireSupport } from "../volumes/pins.js";
 
-/** Reads from a target which volumes have backups there. @param target empty for the only one @throws as {@link requireSupport} */
+/** Reads from a target which volumes have backups there. @param target empty for the only one @throws ClientError */
 export function listTargetVolumes(connection: Connection, target: string, timeoutMs: number): Promise<TargetVolumes> {
-  const call = connection.call(RestoresService.listVolumes, { target }, timeoutMs);
-  return requireSupport("listing a target's volumes", call);
+  return connection.call(RestoresService.listVolumes, { target }, timeoutMs);
 }
 
 /** Says how a volume with a pin is restored, also if only a target knows of its backups; undefined without any. */

@@ -2,7 +2,7 @@
 import { IngressService, type IngressSettings, type IngressStatus } from "../../api/generated/tswarm/v1/ingress.js";
 import type { Connection } from "../connection.js";
 import { retryOnConflict } from "../retry-on-conflict.js";
-import { explainOutdated, requireIngress } from "./status.js";
+import { requireIngress } from "./status.js";
 
 export interface SettingsChange {
   readonly before: IngressSettings;
@@ -21,7 +21,7 @@ export async function changeIngress(
   const write = async (status: IngressStatus) => {
     const before = status.settings!;
     const after = change(before, status);
-    await connection.call(IngressService.configure, { settings: after, previous: before }).catch(explainOutdated);
+    await connection.call(IngressService.configure, { settings: after, previous: before });
     return { before, after };
   };
   return retryOnConflict("the HTTPS proxy", await reread(), { write, reread });

@@ -8,7 +8,7 @@ import { unlessFailed } from "../failure.js";
 /** A node takes 64 calls at once, also from other callers. */
 const CALLS_AT_ONCE = 32;
 
-/** @returns by the tasks' ids. A task is left out if its node is older, away, or slower than `waitMs`. */
+/** @returns by the tasks' ids. A task is left out if its node is Docker's, away, or slower than `waitMs`. */
 export async function checkTasks(
   connection: Connection,
   tasks: readonly Task[],

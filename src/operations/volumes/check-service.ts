@@ -3,27 +3,23 @@
 import { posix } from "node:path";
 import type { Network } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { Mount_Type as MountType, NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
 import {
   type CheckServiceResponse,
   type PlannedPins,
   VolumePinsService,
 } from "../../api/generated/tswarm/v1/volume_pins.js";
-import { type Feature, isTswarmAgent, lacksFeature } from "../../model/labels/node-labels.js";
-import { allowLabelOf, hasNameOrGateway, NAMES_SETTING } from "../../model/network/allow-list-labels.js";
-import { askedEgress } from "../../model/network/ipv6-egress.js";
 import { serverMounts } from "../../model/volumes/server-mounts.js";
 import { PIN_LABEL } from "../../model/volumes/volume-directories.js";
 import { AT_MOST_ONE_LABEL, VOLUME_SCOPE_LABEL } from "../../model/volumes/volume-use.js";
 import { dependsOnNetworks } from "../../model/without-effect.js";
 import { containerOf, readWorkload } from "../../model/workload.js";
-import { type Connection, RpcError } from "../connection.js";
-import { listNetworks, listNodes } from "../objects.js";
+import { type Connection, RpcError, unlessStatus } from "../connection.js";
+import { listNetworks } from "../objects.js";
+import { Status } from "../rpc-status.js";
 import { dockerWarnings } from "../warnings/docker-warnings.js";
-import { unknownToOlderLeader } from "../warnings/older-leader.js";
-import { olderNodeWarnings } from "../warnings/older-nodes.js";
+import { newGuardedSetting } from "../warnings/guarded-settings.js";
 import { bindWarnings } from "./left-data-warnings.js";
-import { outdatedError, unlessOutdated } from "./pins.js";
 
 /** A service that is about to be created or changed. */
 export interface ServiceChange {
@@ -46,22 +42,21 @@ export interface CheckOptions {
 const LABELS = [VOLUME_SCOPE_LABEL, AT_MOST_ONE_LABEL, PIN_LABEL];
 
 /**
- * Returns the warnings about a change. The leader is asked only about services with volumes, or with new settings that it may not know.
- * @throws RpcError when the change would be refused, or needs what the leader does not have
+ * Returns the warnings about a change. The leader is asked only about services with volumes, or with new settings that Docker would ignore.
+ * @throws RpcError when the change would be refused
  */
 export async function checkChange(
   connection: Connection,
   change: ServiceChange,
   options: CheckOptions,
 ): Promise<CheckServiceResponse> {
-  const [ofLeader, ofImage, ofBinds, ofDocker, ofOlder] = await Promise.all([
+  const [ofLeader, ofImage, ofBinds, ofDocker] = await Promise.all([
     askLeader(connection, change, options),
     imageWarnings(change, options),
     bindWarnings(connection, change.spec, change.current?.spec),
     dockerWarnings(connection, change.spec, change.current?.spec),
-    olderNodeWarnings(connection, change.spec, change.current?.spec),
   ]);
-  return { ...ofLeader, warnings: [...ofLeader.warnings, ...ofImage, ...ofBinds, ...ofDocker, ...ofOlder] };
+  return { ...ofLeader, warnings: [...ofLeader.warnings, ...ofImage, ...ofBinds, ...ofDocker] };
 }
 
 /** Returns the cluster's networks if warnings about the specification depend on them, and none otherwise. @throws RpcError */
@@ -74,44 +69,25 @@ async function askLeader(
   { current, spec, isRollback, stopped }: ServiceChange,
   { timeoutMs, pins }: CheckOptions,
 ): Promise<CheckServiceResponse> {
-  const unknown = unknownToOlderLeader(spec, current?.spec);
-  if (unknown === undefined && !concernsVolumes(spec) && !concernsVolumes(current?.spec)) return { warnings: [] };
-  // A leader of 0.6.0 would answer that a name is a mistake, and not that an upgrade helps.
-  const isNewName = hasNameOrGateway(spec.annotations) && !hasNameOrGateway(current?.spec?.annotations);
-  if (isNewName && (await leaderLacks(connection, "allow-list-names"))) return refuseUnknown(NAMES_SETTING, isRollback);
+  const guarded = newGuardedSetting(spec, current?.spec);
+  if (guarded === undefined && !concernsVolumes(spec) && !concernsVolumes(current?.spec)) return { warnings: [] };
   const call = connection.call(
     VolumePinsService.checkService,
     { serviceId: current?.id ?? "", spec, stopped, pins },
     timeoutMs,
   );
-  const answer = await unlessOutdated(call).catch((error: unknown) => {
+  try {
+    const answer = await unlessStatus(Status.UNIMPLEMENTED, call);
+    if (answer || guarded === undefined) return answer ?? { warnings: [] };
+    throw new RpcError(
+      `${guarded} is not possible through one of Docker's managers; connect to a manager that runs tswarm`,
+      Status.FAILED_PRECONDITION,
+    );
+  } catch (error) {
     // The leader checks the specification as that of an update; whether it may be rolled back to is decided with the rollback.
     if (isRollback && error instanceof RpcError) return { warnings: [error.message] };
     throw error;
-  });
-  // COMPAT(0.5.0): leaders of 0.3.0 and later answer, although they may not know these labels.
-  const isNewEgress = askedEgress(spec.task) && !askedEgress(current?.spec?.task);
-  const isNewList = allowLabelOf(spec.annotations) && !allowLabelOf(current?.spec?.annotations);
-  const needed = isNewList ? "allow-list-labels" : isNewEgress && "ipv6-egress";
-  if (answer && !(needed && (await managerLacks(connection, needed)))) return answer;
-  return unknown === undefined ? { warnings: [] } : refuseUnknown(unknown, isRollback);
-}
-
-/** Only warns of a rollback, which is decided later. @throws RpcError */
-function refuseUnknown(setting: string, isRollback: boolean | undefined): CheckServiceResponse {
-  if (isRollback) return { warnings: [outdatedError(setting).message] };
-  throw outdatedError(setting);
-}
-
-async function leaderLacks(connection: Connection, feature: Feature): Promise<boolean> {
-  const managers = await listNodes(connection, { roles: [NodeRole.MANAGER] });
-  const description = managers.find(({ managerStatus }) => managerStatus?.leader)?.description;
-  return isTswarmAgent(description) && lacksFeature(description, feature);
-}
-
-async function managerLacks(connection: Connection, feature: Feature): Promise<boolean> {
-  const managers = (await listNodes(connection)).filter(({ role }) => role === NodeRole.MANAGER);
-  return managers.some(({ description }) => lacksFeature(description, feature));
+  }
 }
 
 function concernsVolumes(spec: ServiceSpec | undefined): boolean {

@@ -1,4 +1,4 @@
-/** Reads the pins of volumes from the leader, and explains calls that an older leader does not have. */
+/** Reads the pins of volumes from the leader. */
 import { type ListPinsResponse, VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { type Connection, RpcError, unlessStatus } from "../connection.js";
 import { Status } from "../rpc-status.js";
@@ -6,11 +6,11 @@ import { Status } from "../rpc-status.js";
 /** The pins of a cluster, the services that name each volume, and the moves. */
 export type Pins = ListPinsResponse;
 
-export const NO_PINS: Pins = { pins: [], uses: [], moves: [], startFirstServices: [], outdatedManagers: [] };
+export const NO_PINS: Pins = { pins: [], uses: [], moves: [], startFirstServices: [] };
 
-/** Lists the pins. A cluster whose leader does not know pins has none. */
+/** Lists the pins. One of Docker's managers, if it is asked directly, has none. */
 export async function listPins(connection: Connection): Promise<Pins> {
-  return (await unlessOutdated(connection.call(VolumePinsService.listPins, {}))) ?? NO_PINS;
+  return (await unlessStatus(Status.UNIMPLEMENTED, connection.call(VolumePinsService.listPins, {}))) ?? NO_PINS;
 }
 
 /** Returns the answer of a call; undefined when the manager is too old to know the call. */

@@ -77,10 +77,3 @@ test("a login service without tasks is a problem of the routes that ask it", (t)
   );
   t.true(statuses(objects).includes(`${SHOP}/admin No login service`));
 });
-
-test("a proxy that is too old for a route is to be upgraded", (t) => {
-  const problem = `the node runs an earlier release of tswarm, which answers 503 for ${SHOP}/admin; upgrade the node`;
-  const { problems } = ofHost(serving([WEB], { proxies: [{ nodeId: H1.id, problem }] }), SHOP);
-  t.like(problems, [{ severity: "error", cause: problem }]);
-  t.regex(problems[0]!.command, /^ssh \S+ apt install /);
-});

@@ -42,7 +42,10 @@ test("a faulty backup that its node could not remove is not listed, and the next
   const world = await BackupWorld.of(t);
   world.onStep = (request) => {
     if (stepName(request) !== "final pass") return true;
-    throw new StatusError(status.FAILED_PRECONDITION, faultyBackupText("0a1b2c3d", "a file has changed", "nas"));
+    throw new StatusError(status.FAILED_PRECONDITION, faultyBackupText("0a1b2c3d", "a file has changed", "nas"), {
+      kind: "faulty-backup",
+      backupId: "0a1b2c3d",
+    });
   };
   t.is((await world.start())().phase, Phase.FAILED);
   world.onStep = () => true;

@@ -6,7 +6,6 @@ import { BackupRun_Phase as Phase } from "../../../src/api/generated/tswarm/v1/b
 import { IngressPolicy } from "../../../src/api/generated/tswarm/v1/ingress.js";
 import { POLICIES } from "../../../src/manager/features/ingress/policy-records.js";
 import { addExtension } from "../../../src/manager/resource-records.js";
-import { FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
 import { BackupWorld, HOUR_MS, MINUTE_MS } from "./backup-world.js";
 
 /** Starts a cluster whose state is backed up every night, and has a backup now. */
@@ -149,14 +148,8 @@ test("failures are tried again ever more rarely, and take no attempt from the sc
   t.is(made(world), "ordinary");
 });
 
-test("none is made without a schedule, or by an older agent, whose retention would count it", async (t) => {
+test("none is made without a schedule", async (t) => {
   const world = await BackupWorld.of(t);
-  await minutes(world, 3);
-  await world.volumes.changeNode("a", (node) => {
-    const engine = { ...node.description!.engine!, labels: { [FEATURES_LABEL]: "backups,backup-makers" } };
-    return { ...node, description: { ...node.description!, engine } };
-  });
-  await world.putTarget({ clusterSchedule: "0 3 * * *" }, true);
   await minutes(world, 3);
   t.is(made(world), "");
 });

@@ -13,7 +13,6 @@ import { checkPromotion } from "../../../src/manager/docker-guards/feature-use.j
 import { runEvent } from "../../../src/manager/features/storage/backups/backup-events.js";
 import { volumePolicies } from "../../../src/manager/features/storage/backups/policies.js";
 import { FEATURES } from "../../../src/manager/features.js";
-import { FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
 import { serviceWrite } from "../service-write.js";
 import { type SpecDraft, specOf } from "../volumes/volume-world.js";
 import { BackupWorld, HOUR_MS, KEY, labelled, MINUTE_MS, mount } from "./backup-world.js";
@@ -142,12 +141,12 @@ test("no service gets a target's secret, a target gets no service's, and neither
   t.notThrows(() => store.view((read) => refuseWhileUsed("secret", "key-id", "key", read, FEATURES)));
 });
 
-test("a node of an earlier release makes no backup, and backups and a Docker manager exclude each other", async (t) => {
+test("one of Docker's nodes makes no backup, and backups and such a manager exclude each other", async (t) => {
   const world = await BackupWorld.of(t);
   const { store } = world.volumes;
-  const engine = { engineVersion: "", plugins: [], labels: { [FEATURES_LABEL]: "volume-pins" } };
+  const engine = { engineVersion: "29.7.2", plugins: [], labels: {} };
   await world.volumes.changeNode("b", (node) => ({ ...node, description: { ...node.description!, engine } }));
-  const problem = "node b runs an older tswarm; upgrade it first";
+  const problem = 'node b runs Docker; run "tsctl migrate host" there first';
   await t.throwsAsync(world.start(), { message: problem });
   t.deepEqual(await check(world, { labels: NIGHTLY }, "db"), [`volume data will not be backed up; ${problem}`]);
   const fresh = { labels: NIGHTLY, volumes: ["fresh"] };
@@ -156,8 +155,6 @@ test("a node of an earlier release makes no backup, and backups and a Docker man
     /^volume fresh may be created on a node that cannot back it up.*; node b runs/,
   );
   t.deepEqual(await check(world, { ...fresh, task: { placement: { constraints: ["node.id!=b"] } } }), []);
-  const docker = { ...engine, engineVersion: "28.5.2", labels: {} };
-  await world.volumes.changeNode("b", (node) => ({ ...node, description: { ...node.description!, engine: docker } }));
   t.throws(() => store.view((read) => checkPromotion(read, read.get("node", "b")!, FEATURES)), {
     message: /cannot be a manager while backup target nas exists/,
   });

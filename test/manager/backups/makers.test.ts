@@ -1,10 +1,8 @@
 /** Tests what each cluster may do with the backups at a target that several have used. */
 import test, { type ExecutionContext } from "ava";
-import { NodeRole } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { backupAt, checkOneCluster } from "../../../src/daemon/state/restore-plan.js";
 import { noteRestored } from "../../../src/manager/features/storage/backups/data-lineage.js";
 import { TARGETS } from "../../../src/manager/features/storage/backups/records.js";
-import { FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
 import { type BackupWorld, HOUR_MS } from "./backup-world.js";
 import { SharedTarget } from "./shared-target.js";
 
@@ -42,11 +40,6 @@ function restoredState(target: SharedTarget): string | readonly string[] {
 async function unname(target: SharedTarget, { volumes }: BackupWorld): Promise<void> {
   target.snapshots = target.snapshots.map((one) => ({ ...one, maker: undefined }));
   await volumes.store.update((tx) => TARGETS.put(tx, { ...TARGETS.get(tx, "nas")!, knowsMakers: undefined }));
-}
-
-function makeOlder({ volumes }: BackupWorld, id: string, role = NodeRole.WORKER): Promise<void> {
-  const engine = { engineVersion: "", plugins: [], labels: { [FEATURES_LABEL]: "volume-pins,backups,backup-checks" } };
-  return volumes.changeNode(id, (node) => ({ ...node, role, description: { ...node.description!, engine } }));
 }
 
 test("a new target with another cluster's backups is read-only, and a restore from it names their maker", async (t) => {
@@ -172,15 +165,4 @@ test("backups without a maker stay restorable, and expire only through a target 
   t.deepEqual(upgraded.target.ids(), [upgraded.ids[1]!, id]);
   const state = await upgraded.target.backUp(upgraded.production, "");
   t.is(restoredState(upgraded.target), state);
-});
-
-test("an older node applies the retention only where it did before the upgrade", async (t) => {
-  const { target, production } = await withProduction(t);
-  await makeOlder(production, "b");
-  t.like((await production.start())(), {
-    retention: undefined,
-    warnings: ["old backups are not removed, because node b runs an older tswarm; upgrade the node"],
-  });
-  await unname(target, production);
-  t.like((await production.start())(), { retention: { last: 2 }, warnings: [] });
 });

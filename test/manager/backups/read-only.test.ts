@@ -10,7 +10,7 @@ const DAILY = { labels: labelled({ schedule: "@daily" }) };
 test("a read-only target takes no backup, removes none, and makes a schedule invalid", async (t) => {
   const world = await BackupWorld.of(t, DAILY);
   await world.putTarget({ isReadOnly: true }, true);
-  // A client of an earlier release does not know the setting.
+  // A request without the setting keeps it.
   await world.putTarget({ clusterKeep: "all" }, true);
   await t.throwsAsync(world.start(), { message: "backup target nas is read-only, so no backup can be made there" });
   const verify = VerifyBackupsRequest.fromPartial({ id: "v", volume: "data", removesDamaged: true });

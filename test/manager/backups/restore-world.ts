@@ -32,6 +32,7 @@ export class Restores {
   readonly failing = new Map<string, status>();
   backupSeconds = 1;
   failure = "no luck";
+  refusal: StatusError["refusal"];
   consistency = Consistency.CONSISTENCY_STOPPED;
   /** What the last fill was to load. */
   load: RestoreStepRequest_Load | undefined;
@@ -107,7 +108,7 @@ export class Restores {
       return ResticStepResponse.fromPartial({ isDone: true, snapshots });
     }
     const code = this.failing.get(step.$case);
-    if (code !== undefined) throw new StatusError(code, this.failure);
+    if (code !== undefined) throw new StatusError(code, this.failure, this.refusal);
     this.steps.push(`${step.$case} on ${nodeId}, ${world.running("db").length}`);
     const hasOldCopy = disk.has(volume);
     const rename = (from: string, to: string) => disk.has(from) && disk.set(to, disk.get(from)!).delete(from);

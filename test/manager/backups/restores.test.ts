@@ -12,7 +12,6 @@ import { checkAfter } from "../../../src/manager/features/storage/backups/reposi
 import { PINS } from "../../../src/manager/features/storage/volumes/records.js";
 import { unreadableBackupText } from "../../../src/model/backups/fault-texts.js";
 import { backupState } from "../../../src/model/backups/health.js";
-import { FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
 import { MEANING_LABEL } from "../../../src/model/stacks/compose-meaning.js";
 import { on, type SpecDraft, specOf, type VolumeWorld } from "../volumes/volume-world.js";
 import { type Request, Restores } from "./restore-world.js";
@@ -303,7 +302,9 @@ test("a backup whose restore has failed as damaged is shown so, is not taken aga
   const restores = await Restores.of(t, {});
   const { store } = restores.world;
   restores.failing.set("fill", status.FAILED_PRECONDITION);
-  restores.failure = unreadableBackupText("0a1b2c3d", "repository nas is damaged: a pack is corrupt");
+  const cause = "repository nas is damaged: a pack is corrupt";
+  restores.failure = unreadableBackupText("0a1b2c3d", cause);
+  restores.refusal = { kind: "unreadable-backup", backupId: "0a1b2c3d", cause };
   t.is((await restores.start())().phase, Phase.ABANDONED);
   const [shown] = store.view((read) => backupOverview(read, { hostMs: 0, clusterMs: 0 })).statuses;
   t.is(backupState(shown!), "damaged");
@@ -367,13 +368,8 @@ test("a failed load is remembered, without its output, until that dump or a newe
   }
 });
 
-test("an offline load is not given to a node that would start the server", async (t) => {
+test("an offline load is given to the chosen node as such", async (t) => {
   const restores = await withDump(t, { labels: { ...AS_FILE, ...OFFLINE } });
-  await restores.world.changeNode("a", (node) => {
-    const engine = { ...node.description!.engine!, labels: { [FEATURES_LABEL]: "volume-pins,backups,dump-loads" } };
-    return { ...node, description: { ...node.description!, engine } };
-  });
-  t.regex((await restores.start({ loadsDump: true }))().error, /^node a: its tswarm is too old .*load-offline/);
   await restores.start({ loadsDump: true, nodeId: "b" });
   t.like(restores.load, { isOffline: true, isMember: false, task: { nodeId: "b" } });
 });
@@ -384,16 +380,16 @@ test("a copy of files is not given to the load command", async (t) => {
   t.deepEqual([restore().phase, restores.load], [Phase.DONE, undefined]);
 });
 
-test("a dump is loaded only on a node that knows how, and can run the service", async (t) => {
+test("a dump is loaded only on a node that runs tswarm, and can run the service", async (t) => {
   const restores = await withDump(t, { labels: LOADED, task: { placement: { constraints: ["node.hostname!=b"] } } });
   const request = { loadsDump: true, newName: "copy" };
   await t.throwsAsync(restores.ask({ ...request, nodeId: "b" }), { message: /node b cannot run service db/ });
   await restores.world.changeNode("a", (node) => {
-    const engine = { ...node.description!.engine!, labels: { [FEATURES_LABEL]: "volume-pins,backups" } };
+    const engine = { engineVersion: "29.7.2", plugins: [], labels: {} };
     return { ...node, description: { ...node.description!, engine } };
   });
   await t.throwsAsync(restores.ask({ ...request, nodeId: "a" }), {
-    message: /node a runs an older tswarm, which cannot load/,
+    message: /node a runs Docker/,
   });
   t.is((await restores.start(request))().nodeId, "c");
 });

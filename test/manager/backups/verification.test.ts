@@ -3,7 +3,6 @@ import test from "ava";
 import { BackupRun_Phase as Phase, VerifyBackupsRequest } from "../../../src/api/generated/tswarm/v1/backups.js";
 import { forgetCopy } from "../../../src/manager/features/storage/volumes/pin-changes.js";
 import { backupState } from "../../../src/model/backups/health.js";
-import { FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
 import { BackupWorld, HOUR_MS, labelled, MINUTE_MS, stepName } from "./backup-world.js";
 
 const cause = "a file is missing";
@@ -59,18 +58,6 @@ test("a backup whose check fails or is canceled does not count", async (t) => {
   const run = await world.start();
   t.like(await world.backups.cancelBackupRun(run()), { phase: Phase.FAILED, isCanceled: true });
   t.is(world.status().last, undefined);
-});
-
-test("a node of an earlier release is asked for no check, and the run says so", async (t) => {
-  const world = await BackupWorld.of(t);
-  await world.volumes.store.update((tx) => {
-    const node = structuredClone(tx.get("node", "b")!);
-    node.description!.engine!.labels[FEATURES_LABEL] = "volume-pins,backups";
-    tx.update("node", node);
-  });
-  const { phase, warnings, snapshot } = (await world.start())();
-  t.deepEqual([phase, world.count("check"), world.status().last], [Phase.DONE, 0, snapshot]);
-  t.regex(warnings.join(), /^the backup was not checked, because node b runs an older tswarm/);
 });
 
 test("scheduled backups read the next part of the data once a day", async (t) => {

@@ -16,8 +16,6 @@ export class PlayedProxy {
   #successes = 0;
   #ledger = EMPTY_LEDGER;
 
-  constructor(readonly isReleased: boolean) {}
-
   serve([result, pattern]: Request): void {
     const hasLeft = typeof result === "string";
     const status = hasLeft ? 400 : result;
@@ -25,7 +23,7 @@ export class PlayedProxy {
     if (status < 400) this.#successes++;
     else this.#counts[status < 500 ? "clientErrors" : "serverErrors"]++;
     const durationMs = hasLeft ? Number.parseInt(result, 10) : 1;
-    if (!this.isReleased && (hasLeft || status >= 500))
+    if (hasLeft || status >= 500)
       this.counter.add({ serviceId: WEB.id, status, hasLeft, method: "GET", path, durationMs });
   }
 
@@ -33,7 +31,7 @@ export class PlayedProxy {
     const counts = new Map([["s0", { ...this.#counts }]]);
     const reading = { workerId: "1", counts, successes: { s0: { a: this.#successes } }, logged: this.counter.take() };
     this.#ledger = withReading(this.#ledger, reading, new Map([["s0", WEB.id]]));
-    const outcomes = this.isReleased ? undefined : this.#ledger.outcomes![WEB.id];
+    const outcomes = this.#ledger.outcomes![WEB.id];
     return ProxyReport.fromPartial({
       services: [{ serviceId: WEB.id, counts: this.#ledger.totals[WEB.id], outcomes }],
     });

@@ -6,6 +6,7 @@ import { type ProxyChallenge, ProxyReport, type ProxyUpdate } from "../../../src
 import type { ManagerMessage } from "../../../src/api/generated/tswarm/v1/link.js";
 import { CHALLENGE_TIMEOUT_MS, ProxyFeed } from "../../../src/manager/features/ingress/proxy-feed.js";
 import { CONFIRM_TIMEOUT_MS } from "../../../src/manager/features/ingress/proxy-status.js";
+import { PREVIOUS_RELEASE } from "../../../src/model/nodes/levels.js";
 import { change } from "../history/recorded-store.js";
 import { EDGE, enabled, proxyWorld, putSettings, routedService } from "./proxy-world.js";
 
@@ -59,6 +60,23 @@ test("a new leader sends nothing until it has started, and then all at once, wit
       .sort(),
     ["192.0.2.1", "192.0.2.2"],
   );
+});
+
+test("a node that is too old is sent nothing, until it says that it was upgraded", async (t) => {
+  const { start, store, clock, n1 } = await linkedFeed(t);
+  const describe = (engineVersion: string) =>
+    store.update((tx) => {
+      const node = tx.get("node", "n1")!;
+      const engine = { ...node.description!.engine!, engineVersion };
+      tx.update("node", { ...node, description: { ...node.description!, engine } });
+    });
+  await describe("0.3.0");
+  start();
+  clock.advance(CONFIRM_TIMEOUT_MS);
+  t.deepEqual(n1.updates, []);
+  await describe(PREVIOUS_RELEASE);
+  await until("n1 has a config", () => n1.configs.length > 0);
+  t.like(n1.configs, [{ isEnabled: true, routes: [{ host: "shop.test" }] }]);
 });
 
 test("a node that reads nothing gets nothing more, and then only the newest config", async (t) => {
@@ -158,7 +176,6 @@ test("each node that does not serve has a problem that says why", async (t) => {
     add("n4", { description: { ...description, hostname: "h4" }, status: { state: NodeState.DOWN } });
     add("n5", { description: { ...description, hostname: "h5" } });
     add("n6", { description: { hostname: "h6", engine: { engineVersion: "28.5.2" } } });
-    add("n7", { description: { hostname: "h7", engine: { engineVersion: "0.1.0" } } });
     add("never-connected", {});
   });
   start();
@@ -177,7 +194,6 @@ test("each node that does not serve has a problem that says why", async (t) => {
       "h4 false the node is down, and gets no changes to routes or certificates",
       "h5 false the node's tswarmd is not connected to the leading manager, and gets no changes to routes or certificates",
       "h6 false the node runs Docker",
-      "h7 false the node runs an earlier release of tswarm",
     ],
   );
 });

@@ -2,7 +2,6 @@
 import test from "ava";
 import { Node } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeRole } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { proxyStatuses } from "../../../src/manager/features/ingress/proxy-status.js";
 import { checkAgainstCluster } from "../../../src/manager/features/ingress/settings-checks.js";
 import { FEATURES as CAPABILITIES, FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
 import { enabled, proxyWorld, putSettings } from "./proxy-world.js";
@@ -19,14 +18,3 @@ test("the senders are refused while an older manager could lead", async (t) => {
   });
 });
 
-test("while there are senders, the proxy of an older node has a problem", async (t) => {
-  const { store } = await proxyWorld();
-  await store.update((tx) => {
-    putSettings(tx, SETTINGS);
-    tx.create("node", OLDER);
-  });
-  const progress = { isCurrent: true, owesSinceMs: undefined, problem: "", version: "2.6.12" };
-  const failing = store.view((read) => proxyStatuses(read, () => progress, 0, [])).filter(({ problem }) => problem);
-  t.like(failing, [{ nodeId: "m2", isCurrent: false }]);
-  t.regex(failing[0]!.problem, /refuses connections with the PROXY protocol; upgrade the node/);
-});

@@ -4,14 +4,14 @@ import { NodeStatus_State as NodeState } from "../../../src/api/generated/docker
 import { IngressSettings } from "../../../src/api/generated/tswarm/v1/ingress.js";
 import { SETTINGS } from "../../../src/manager/features/ingress/settings.js";
 import { addExtension } from "../../../src/manager/resource-records.js";
-import { FEATURES, FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
 import { MemoryProposer } from "../../../src/store/proposer.js";
 import { Store } from "../../../src/store/store.js";
 import type { Transaction } from "../../../src/store/transaction.js";
+import { AGENT_LABELS } from "../../agent-labels.js";
 import { ManualClock } from "../manual-clock.js";
 
 export const THIS_RELEASE = {
-  labels: { [FEATURES_LABEL]: FEATURES.join() },
+  labels: AGENT_LABELS,
   plugins: [
     { type: "Network", name: "overlay" },
     { type: "Runtime", name: "process" },

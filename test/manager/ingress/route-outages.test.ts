@@ -20,14 +20,13 @@ import { EDGE, enabled, proxyWorld, putSettings } from "./proxy-world.js";
 
 const STEP_S = 5;
 
-/** @param released how many of the two proxies are of an earlier release */
-async function start(t: ExecutionContext, released = 0) {
+async function start(t: ExecutionContext) {
   const { store, clock } = await proxyWorld();
   await store.update((tx) => {
     putSettings(tx, enabled({ constraints: [EDGE] }));
     tx.create("service", WEB);
   });
-  const proxies = [new PlayedProxy(released > 0), new PlayedProxy(released > 1)];
+  const proxies = [new PlayedProxy(), new PlayedProxy()];
   const link = (): void => {
     for (const [at, proxy] of proxies.entries()) {
       feed.unlinked(`n${at + 1}`);
@@ -98,26 +97,24 @@ const RESOLVED = "its requests no longer fail";
 const SCAN: readonly Request[] = Array.from({ length: 9 }, () => [404, "/#.php"]);
 const times = (count: number, request: Request): Request[] => Array.from({ length: count }, () => request);
 
-/** The seconds within which the message comes, the proxies of an earlier release, the pause, and the requests. */
-type Outage = readonly [seconds: number, released: number, everySeconds: number, ...Request[]];
+/** The seconds within which the message comes, the pause, and the requests. */
+type Outage = readonly [seconds: number, everySeconds: number, ...Request[]];
 
 const OUTAGES: Readonly<Record<string, Outage>> = {
-  "a busy site answers only 500": [80, 0, 5, ...times(10, [500, "/"])],
-  "a site answers only 500 to four requests a minute": [100, 0, 15, [500, "/"]],
-  "many pages answer 500": [100, 0, 15, [500, "/item/#"]],
-  "the only page of an API answers 500": [300, 0, 15, [500, "/graphql"]],
-  "the only page of an API answers 500 six times a minute": [130, 0, 10, [500, "/graphql"]],
-  "a task hangs": [80, 0, 5, ...times(5, ["2000ms", "/"])],
-  "a task hangs, and its visitors are patient": [100, 0, 15, ["60000ms", "/"]],
-  "the task of an API hangs": [100, 0, 5, ...times(5, ["5000ms", "/graphql"])],
-  "a site fails while it is scanned": [100, 0, 15, [500, "/"], ...SCAN],
-  "a site fails behind proxies of an earlier release": [330, 2, 15, [500, "/"]],
-  "a task hangs behind proxies of two releases": [180, 1, 15, ["2000ms", "/"]],
+  "a busy site answers only 500": [80, 5, ...times(10, [500, "/"])],
+  "a site answers only 500 to four requests a minute": [100, 15, [500, "/"]],
+  "many pages answer 500": [100, 15, [500, "/item/#"]],
+  "the only page of an API answers 500": [300, 15, [500, "/graphql"]],
+  "the only page of an API answers 500 six times a minute": [130, 10, [500, "/graphql"]],
+  "a task hangs": [80, 5, ...times(5, ["2000ms", "/"])],
+  "a task hangs, and its visitors are patient": [100, 15, ["60000ms", "/"]],
+  "the task of an API hangs": [100, 5, ...times(5, ["5000ms", "/graphql"])],
+  "a site fails while it is scanned": [100, 15, [500, "/"], ...SCAN],
 };
 
-for (const [title, [seconds, released, every, ...requests]] of Object.entries(OUTAGES)) {
+for (const [title, [seconds, every, ...requests]] of Object.entries(OUTAGES)) {
   test(`sent, and resolved only by a success: ${title}`, async (t) => {
-    const { play, link, elect, untilStored } = await start(t, released);
+    const { play, link, elect, untilStored } = await start(t);
     t.deepEqual(play(seconds, every, ...requests), ["error"]);
     t.deepEqual(play(600), [], "the visitors give up");
     t.deepEqual(play(120, 15, ...SCAN), [], "a scanner comes");

@@ -6,18 +6,16 @@ import { checkUnderDocker } from "../../../src/manager/docker-guards/feature-use
 import { INGRESS } from "../../../src/manager/features/ingress/feature.js";
 import { removePolicy, setPolicy } from "../../../src/manager/features/ingress/policies.js";
 import { isProxyNode } from "../../../src/manager/features/ingress/proxy-nodes.js";
-import { proxyStatuses } from "../../../src/manager/features/ingress/proxy-status.js";
 import { checkRoutes } from "../../../src/manager/features/ingress/route-checks.js";
 import { routeTable } from "../../../src/manager/features/ingress/route-table.js";
 import { routeWarnings } from "../../../src/manager/features/ingress/route-warnings.js";
-import { ingressSettings, SETTINGS } from "../../../src/manager/features/ingress/settings.js";
+import { ingressSettings, SETTINGS, storeSettings } from "../../../src/manager/features/ingress/settings.js";
 import { checkAgainstCluster } from "../../../src/manager/features/ingress/settings-checks.js";
 import { FEATURES } from "../../../src/manager/features.js";
-import { forReleasedProxy, withTrueWeights } from "../../../src/model/ingress/released-proxy.js";
 import { FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
 import { STACK_LABEL, VERSION_LABEL } from "../../../src/model/labels/stack-labels.js";
 import { serviceWrite } from "../service-write.js";
-import { enabled, proxyWorld, putSettings, routedService } from "./proxy-world.js";
+import { EDGE, enabled, proxyWorld, putSettings, routedService } from "./proxy-world.js";
 
 type Values = Readonly<Record<string, string>>;
 
@@ -191,8 +189,8 @@ test("a login service that asks for its own check gets no warning, and the advic
   }
 });
 
-test("listen and request headers are inherited, can be switched off, and are closed for a proxy of 0.3.0", async (t) => {
-  const { policy, rules, table } = await world([
+test("listen and request headers are inherited, and can be switched off", async (t) => {
+  const { policy, rules } = await world([
     routed("git", {
       policy: "vpn",
       "request-header.Authorization": "",
@@ -211,7 +209,6 @@ test("listen and request headers are inherited, can be switched off, and are clo
   t.deepEqual([found("git.test/", 0)[0], found("git.test/", 1)[0]], [vpn, vpn]);
   t.deepEqual(found("git.test/api"), [vpn, []]);
   t.deepEqual(found("git.test/hooks"), [[], removed]);
-  t.true(forReleasedProxy(table().routes).every(({ shares }) => shares.every(({ rules }) => rules?.closedBecause)));
 });
 
 test("rules past the size of a config close their routes, and leave the others", async (t) => {
@@ -280,42 +277,22 @@ test("rules and policies wait for all managers", async (t) => {
   await t.throwsAsync(policy("default", { compress: "true" }), { message: /on m2 first$/ });
 });
 
-test("while the default policy restricts access, the stored settings choose no proxy for a leader that ignores it", async (t) => {
+test("the constraints with which 0.7.0 has guarded its policies keep no proxy from running", async (t) => {
   const { store, policy } = await world();
-  const runsProxy = () =>
-    store.view((read) =>
-      [SETTINGS.all(read)[0]!, ingressSettings(read)].map((one) => isProxyNode(one, read.get("node", "n1"))),
-    );
-  await policy("default", { compress: "true" });
-  t.deepEqual(runsProxy(), [true, true]);
-  await policy("default", { allow: "10.0.0.0/8" });
-  t.deepEqual(runsProxy(), [false, true]);
-  await store.update((tx) => removePolicy(tx, "default"));
-  t.deepEqual(runsProxy(), [true, true]);
-});
-
-test("a proxy of an earlier release gets the weight 0 for what it would serve wrongly, and says so", async (t) => {
-  const { store, table } = await world([
-    routed("a-guarded", { "routes.admin.path": "/admin", "routes.admin.allow": "::1" }),
-    routed("b-headers", { compress: "true", "routes.api.path": "/api", "routes.api.port": "9000" }),
-    routed("c-stripped", { path: "/app", "strip-prefix": "true" }),
-    routed("d-tls", { protocol: "https" }),
-  ]);
-  const { routes } = table();
-  const served = forReleasedProxy(routes).filter(({ shares }) => shares[0]!.weight > 0);
+  const stored = () => store.view((read) => SETTINGS.all(read)[0]!.constraints);
+  await policy("default", { allow: "10.0.0.0/8", deny: "true" });
+  t.deepEqual(stored(), []);
+  const guards = [
+    "node.labels.tswarm.default-policy==needs-a-newer-leader",
+    "node.labels.tswarm.policy-keys==need-a-newer-leader",
+  ];
+  await store.update((tx) => putSettings(tx, enabled({ constraints: [EDGE, ...guards] })));
   t.deepEqual(
-    served.map(({ host, path }) => host + path),
-    ["b-headers.test/"],
+    store.view((read) => read.all("node").map((node) => isProxyNode(ingressSettings(read), node))),
+    [true, true, false],
   );
-  t.deepEqual(withTrueWeights(forReleasedProxy(routes)), routes);
-  await store.update((tx) => {
-    const node = tx.get("node", "n1")!;
-    tx.update("node", { ...node, description: { ...node.description!, engine: OLDER } });
-  });
-  const progress = { isCurrent: true, owesSinceMs: undefined, problem: "", version: "2.6.12" };
-  const [older, current] = store.view((read) => proxyStatuses(read, () => progress, 0, routes));
-  t.regex(older!.problem, /earlier release of tswarm, which answers 503 for a-guarded.test\/; upgrade the node/);
-  t.is(current!.problem, "");
+  await store.update((tx) => storeSettings(tx, ingressSettings(tx)));
+  t.deepEqual(stored(), [EDGE]);
 });
 
 test("trusted-proxies-only closes its route while no proxy is trusted, and the last one cannot be removed", async (t) => {
@@ -328,11 +305,6 @@ test("trusted-proxies-only closes its route while no proxy is trusted, and the l
   await store.update((tx) => putSettings(tx, enabled({ trustedProxies: ["192.0.2.0/24"] })));
   await policy("default", { retry: "true" });
   t.like(rules("shop.test/"), { closedBecause: "", needsTrustedProxy: true, retries: true });
-  const forOlder = forReleasedProxy(store.view(routeTable).routes);
-  t.deepEqual(
-    forOlder.filter(({ shares }) => shares[0]!.rules?.closedBecause).map(({ host }) => host),
-    ["shop.test"],
-  );
   t.throws(() => store.view((read) => checkAgainstCluster(read, enabled(), "n1")), {
     message: /cannot remove the last trusted proxy, because a route of .*shop.test admits only trusted proxies/,
   });

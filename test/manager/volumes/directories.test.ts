@@ -43,7 +43,7 @@ test("the label pins a running task's directory without a restart, and its remov
   t.not(next().nodeId, "");
 });
 
-test("the label is refused for a task on an older node, or on another copy than the pinned one", async (t) => {
+test("the label is refused for a task on one of Docker's nodes, or on another copy than the pinned one", async (t) => {
   const world = await VolumeWorld.of(t);
   await world.deploy("db", { ...PINNED, task: on("a") });
   await world.deploy("other", { ...PLAIN, task: on("b") });
@@ -51,11 +51,11 @@ test("the label is refused for a task on an older node, or on another copy than 
   await t.throwsAsync(check(world, "other", PINNED), { message: /is pinned to node a, and the service runs on b/ });
   await world.store.update((tx) => {
     const node = tx.get("node", "b")!;
-    const engine = { ...node.description!.engine!, labels: { [FEATURES_LABEL]: "volume-pins" } };
+    const engine = { engineVersion: "28.5.2", plugins: [], labels: {} };
     tx.update("node", { ...node, description: { ...node.description!, engine } });
   });
   await t.throwsAsync(check(world, "other", PINNED), {
-    message: /runs on node b, which has Docker or an older tswarm/,
+    message: /runs on node b, which runs Docker/,
   });
 });
 

@@ -213,8 +213,9 @@ test("a move fails when a user does not stop, and nothing starts beside it", asy
   t.like(world.running("db"), [{ id }, undefined]);
 });
 
-const outdated = (world: VolumeWorld, id: string, role = NodeRole.WORKER) =>
-  world.changeNode(id, (node) => ({ ...node, role, description: { ...node.description!, engine: undefined } }));
+const DOCKER = { engineVersion: "28.5.2", plugins: [], labels: {} };
+const runDocker = (world: VolumeWorld, id: string, role = NodeRole.WORKER) =>
+  world.changeNode(id, (node) => ({ ...node, role, description: { ...node.description!, engine: DOCKER } }));
 
 const REFUSALS: readonly (readonly [string, (world: VolumeWorld) => Promise<unknown>, RegExp])[] = [
   ["a drained target", (world) => world.setNode("b", "drained"), /node b is drained or paused$/],
@@ -234,8 +235,8 @@ const REFUSALS: readonly (readonly [string, (world: VolumeWorld) => Promise<unkn
     (world) => world.deploy("agent", { mode: { $case: "global", value: {} }, task: on("a") }),
     /^service agent uses volume data and would not move with it/,
   ],
-  ["an older target", (world) => outdated(world, "b"), /node b runs an older tswarm$/],
-  ["an older manager", (world) => outdated(world, "c", NodeRole.MANAGER), /^moving a volume needs .* upgrade c first$/],
+  ["a target that runs Docker", (world) => runDocker(world, "b"), /node b runs Docker$/],
+  ["a manager that runs Docker", (world) => runDocker(world, "c", NodeRole.MANAGER), /^moving a volume .*Docker/],
 ];
 
 for (const [name, prepare, message] of REFUSALS) {
@@ -260,8 +261,7 @@ test("during a move, nothing else may change the pin, and none of Docker's nodes
   t.is((await move(world))().id, record().id);
   await t.throwsAsync(move(world, "c"), { message: /^volume data is moving to node b/ });
   await t.throwsAsync(world.volumes.pins.unpin("data"), { message: /^volume data is moving/ });
-  const engine = { engineVersion: "28.5.2", labels: {}, plugins: [] };
-  await world.volumes.changeNode("c", (node) => ({ ...node, description: { ...node.description!, engine } }));
+  await runDocker(world, "c");
   t.throws(() => world.store.view((read) => checkPromotion(read, read.get("node", "c")!, FEATURES)), {
     message: "node c runs Docker, and cannot be a manager while volume data is moving",
   });

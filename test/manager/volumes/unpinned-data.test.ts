@@ -2,11 +2,8 @@
 import test from "ava";
 import { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { Mount_Type as MountType, TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { BackupRun_Phase as Phase } from "../../../src/api/generated/tswarm/v1/backups.js";
 import { reapableTasks } from "../../../src/manager/orchestrator/reaper.js";
 import { PASSES_VOLUMES, volumeDonor } from "../../../src/manager/task-rules/task-succession.js";
-import { FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
-import { BackupWorld, labelled } from "../backups/backup-world.js";
 import { on, VolumeWorld } from "./volume-world.js";
 
 for (const [history, donor, reaped] of [
@@ -30,27 +27,6 @@ for (const [history, donor, reaped] of [
     );
     t.is(volumeDonor(tasks)?.id, donor);
     t.deepEqual(reapableTasks({ number: 1, nodeId: "", tasks }, 1, undefined), [...reaped]);
-  });
-}
-
-for (const [what, wish, phase] of [
-  ["is not stopped for a backup", { volumes: ["data", ""] }, Phase.FAILED],
-  ["is copied live", { volumes: ["data", ""], labels: labelled({ live: "true" }) }, Phase.DONE],
-] as const) {
-  test(`on an older node, a task with an anonymous volume ${what}`, async (t) => {
-    const world = await BackupWorld.of(t, wish);
-    await world.volumes.changeNode("b", (node) => {
-      const engine = { ...node.description!.engine!, labels: { [FEATURES_LABEL]: "volume-pins,backups" } };
-      return { ...node, description: { ...node.description!, engine } };
-    });
-    const before = world.volumes.running("db");
-    const run = await world.start();
-    t.is(run().phase, phase);
-    t.is(
-      /task db\.1\b.* anonymous volumes; the older tswarm on node b cannot keep them/.test(run().error),
-      phase === Phase.FAILED,
-    );
-    t.deepEqual(world.volumes.running("db"), before);
   });
 }
 

@@ -143,7 +143,7 @@ export class LineMaker {
   }
 }
 
-/** @param members those of an old worker of an earlier release have only the host */
+/** @param members only the host, from a worker that an earlier release has started and that still runs */
 function failedRequest({ serviceId, status, cause, isTrial }: Outcome, members: string): FailedRequest {
   const [, method = "", path = ""] = /"method":"([^"]*)","path":"([^"?]*)/.exec(members) ?? [];
   const durationMs = Number(/"durationMs":(\d+)/.exec(members)?.[1] ?? 0);

@@ -8,7 +8,7 @@ import type { HttpTarget, ProxyRoute, RouteShare } from "../../../api/generated/
 import { type PasswordFile, RouteRules, type Upstream } from "../../../api/generated/tswarm/v1/route_rules.js";
 import { getOrAdd } from "../../../async/get-or-add.js";
 import { oneLine } from "../../../log/one-line.js";
-import { isProtected, withTrueWeights } from "../../../model/ingress/released-proxy.js";
+import { isProtected } from "../../../model/ingress/route-protection.js";
 import type { Paths } from "./paths.js";
 import type { AccessContext } from "./rules/access.js";
 import { backendRules } from "./rules/backend-rules.js";
@@ -72,7 +72,7 @@ export function placeRoutes(wanted: readonly ProxyRoute[], context: PlacementCon
   const choiceOf = taskChoices(wanted);
   const add = (backend: Backend): Backend =>
     getOrAdd(backends, backend.own?.name ?? `/${backend.serviceId}`, () => backend);
-  for (const route of withTrueWeights(wanted)) {
+  for (const route of wanted) {
     const address = route.host + route.path;
     if (!isRoute(route)) {
       refusals.add(invalid("the route", address));

@@ -7,6 +7,7 @@ import type { RouteShare } from "../../../api/generated/tswarm/v1/ingress.js";
 import { RouteRules } from "../../../api/generated/tswarm/v1/route_rules.js";
 import { unlessMissing } from "../../../host/missing-file.js";
 import { selfSignedCertificate } from "../../../security/pki/self-signed.js";
+import { withoutDisguise } from "../disguised-routes.js";
 import type { ProxySettings, ProxyWanted } from "../wanted.js";
 import type { Config } from "./config.js";
 import { PLACEHOLDER_NAME } from "./connection-rules.js";
@@ -104,7 +105,7 @@ export class HaproxyFolder {
     if (!note) return undefined;
     const { files, hosts, ...rest } = note;
     const certificates = new Map(files.map(([id, name]) => [id, readFileSync(`${paths.certificates}/${name}`)]));
-    const routes = rest.routes.map((route) => ({ ...route, shares: route.shares.map(withAllFields) }));
+    const routes = withoutDisguise(rest.routes).map((route) => ({ ...route, shares: route.shares.map(withAllFields) }));
     return {
       passwordFiles: [],
       ...rest,
@@ -186,7 +187,7 @@ function readNote<Name extends keyof Notes>(paths: Paths, name: Name): Notes[Nam
   return unlessMissing(() => JSON.parse(readFileSync(`${paths.folder}/${name}`, "utf8")) as Notes[Name]);
 }
 
-/** An earlier release has not written the fields that it does not know. */
+/** The rules that an earlier release has stored lack the fields that came later. */
 function withAllFields(share: RouteShare): RouteShare {
   return share.rules ? { ...share, rules: RouteRules.fromPartial(share.rules) } : share;
 }

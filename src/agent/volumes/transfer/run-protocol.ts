@@ -15,7 +15,7 @@ export const PURPOSES = {
   /** A run that completes the copy: the last one of the final pass. */
   lastRun: "L",
   otherRun: "O",
-  /** A run that sends the changed blocks of large files. A target that does not know it closes the connection. */
+  /** A run that sends the changed blocks of large files. */
   blockRun: "B",
   report: "R",
 } as const;

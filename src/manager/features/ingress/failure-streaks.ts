@@ -46,11 +46,10 @@ export class FailureStreaks {
   }
 
   /** @param lastMinute returns the service's requests of the minute before */
-  add({ serviceId, counts, outcomes, isEstimate }: Growth, lastMinute: () => RequestCounts, nowMs: number): void {
+  add({ serviceId, counts, outcomes }: Growth, lastMinute: () => RequestCounts, nowMs: number): void {
     const last = this.#streaks.get(serviceId);
     const { successes, frontPageFailures, otherPageFailures, samePageFailures, unanswered } = outcomes;
-    // An estimate takes some requests that got no answer for successes.
-    if (successes > 0 && !(isEstimate && last?.unanswered)) {
+    if (successes > 0) {
       this.#streaks.delete(serviceId);
       return;
     }

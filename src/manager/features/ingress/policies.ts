@@ -22,7 +22,6 @@ import { addExtension, type RecordWriter } from "../../resource-records.js";
 import { POLICIES } from "./policy-records.js";
 import { routedServices } from "./route-claims.js";
 import { resolveRoutes, settingsProblem } from "./route-rules.js";
-import { hasBindingPolicy, ingressSettings, storeSettings } from "./settings.js";
 
 const MAX_POLICIES = 200;
 const MAX_POLICY_BYTES = 16 * 1024;
@@ -102,12 +101,10 @@ function keepingRoutesOpen(tx: RecordWriter, name: string, change: () => void): 
       resolveRoutes(tx, service, routing).map(({ rules }) => ({ service, cause: rules?.closedBecause })),
     );
   const before = closed();
-  const hadConditions = hasBindingPolicy(tx);
   change();
   const newly = closed().find(({ cause }, at) => cause && !before[at]!.cause);
   if (newly)
     throw failedPrecondition(
       `cannot change policy ${name}, because the HTTPS proxy would stop serving a route of service ${serviceName(newly.service)}; ${newly.cause}`,
     );
-  if (name === DEFAULT_POLICY || hadConditions !== hasBindingPolicy(tx)) storeSettings(tx, ingressSettings(tx));
 }

@@ -7,8 +7,8 @@ import type { ManagerMessage } from "../../../api/generated/tswarm/v1/link.js";
 import { LastResult } from "../../../async/last-result.js";
 import type { Log } from "../../../log/log.js";
 import { checkResults } from "../../../model/ingress/check-results.js";
-import { forReleasedProxy } from "../../../model/ingress/released-proxy.js";
-import { hasFeature } from "../../../model/labels/node-labels.js";
+import { isTswarmAgent } from "../../../model/labels/node-labels.js";
+import { isTooOld } from "../../../model/nodes/levels.js";
 import { isDown } from "../../../model/nodes/node-state.js";
 import type { ResponseStream } from "../../../rpc/server-call.js";
 import type { StoreEvent } from "../../../store/change.js";
@@ -44,7 +44,7 @@ export class ProxyFeed implements Proxies {
   readonly #streams = new Map<string, FeedStream>();
   readonly #flush = new Coalescer(FLUSH_DELAY_MS, () => this.#feedAll());
   readonly #record = new Coalescer(RECORD_DELAY_MS, () => void this.#storeStreaks());
-  /** The nodes that are chosen and have a release that can run a proxy. */
+  /** The nodes that are chosen and can run a proxy. */
   readonly #running = new Set<string>();
   /** The nodes that were among those, and have not confirmed that their proxy has stopped. */
   readonly #stopping = new Set<string>();
@@ -193,9 +193,7 @@ export class ProxyFeed implements Proxies {
     this.#refresh();
     const nowMs = this.#store.clock.now();
     return {
-      proxies: this.#store.view((read) =>
-        proxyStatuses(read, (id) => this.#machine.progress(id, true), nowMs, this.table().routes),
-      ),
+      proxies: this.#store.view((read) => proxyStatuses(read, (id) => this.#machine.progress(id, true), nowMs)),
       stopping: [...this.#stopping].flatMap((nodeId) => {
         const node = this.#node(nodeId);
         return node ? [stoppingStatus(node, this.#machine.progress(nodeId, false), nowMs)] : [];
@@ -262,7 +260,7 @@ export class ProxyFeed implements Proxies {
       this.#machine.forgetCounts(nodeId);
       if (!this.#machine.progress(nodeId, false)?.isCurrent) this.#stopping.add(nodeId);
     }
-    if (runs || !hasFeature(node?.description, "http-routes")) this.#stopping.delete(nodeId);
+    if (runs || !isTswarmAgent(node?.description)) this.#stopping.delete(nodeId);
     return isChanged;
   }
 
@@ -275,9 +273,12 @@ export class ProxyFeed implements Proxies {
     if (!stream || !this.#certificates) return;
     this.#refresh();
     // The store decides who gets keys, at the moment of sending.
-    const isChosen = this.#runsProxy(this.#node(nodeId));
+    const node = this.#node(nodeId);
+    // Such a proxy may ignore access rules. It is not stopped either: the node may just have been upgraded, and not have said so yet.
+    if (this.#isChosen(node) && isTooOld(node?.description)) return;
+    const runsProxy = this.#runsProxy(node);
     while (!stream.blocked) {
-      const message = this.#machine.next(nodeId, isChosen, this.#store.clock.now());
+      const message = this.#machine.next(nodeId, runsProxy, this.#store.clock.now());
       if (!message) return;
       stream.send(message);
     }
@@ -295,7 +296,7 @@ export class ProxyFeed implements Proxies {
     this.#machine.serve({
       trustedProxies,
       proxyProtocol,
-      routes: forReleasedProxy(routes),
+      routes,
       passwordFiles,
       certificates,
       challenges,
@@ -325,7 +326,11 @@ export class ProxyFeed implements Proxies {
   }
 
   #runsProxy(node: Node | undefined): boolean {
-    return isProxyNode(this.#store.view(ingressSettings), node) && hasFeature(node?.description, "http-routes");
+    return this.#isChosen(node) && isTswarmAgent(node?.description) && !isTooOld(node?.description);
+  }
+
+  #isChosen(node: Node | undefined): boolean {
+    return isProxyNode(this.#store.view(ingressSettings), node);
   }
 
   #node(nodeId: string): Node | undefined {

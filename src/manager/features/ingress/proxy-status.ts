@@ -1,11 +1,9 @@
 /** Says whether each chosen node serves, and why not. The module is pure. */
 
 import type { Node } from "../../../api/generated/docker/swarmkit/v1/objects.js";
-import type { IngressSettings, ProxyRoute, ProxyStatus, RouteShare } from "../../../api/generated/tswarm/v1/ingress.js";
-import { forReleasedProxy, needsConditions } from "../../../model/ingress/released-proxy.js";
-import { hasFeature, isDockerNode } from "../../../model/labels/node-labels.js";
+import type { ProxyStatus } from "../../../api/generated/tswarm/v1/ingress.js";
+import { isDockerNode } from "../../../model/labels/node-labels.js";
 import { isDown } from "../../../model/nodes/node-state.js";
-import { PHRASE } from "../../../model/status/sentences.js";
 import type { StoreReader } from "../../../store/tables.js";
 import { hostnameOf } from "../../calls/names.js";
 import type { Progress } from "./feed-machine.js";
@@ -23,7 +21,6 @@ export function proxyStatuses(
   read: StoreReader,
   progressOf: (nodeId: string) => Progress | undefined,
   nowMs: number,
-  routes: readonly ProxyRoute[],
 ): readonly ProxyStatus[] {
   const settings = ingressSettings(read);
   if (!settings.isEnabled) return [];
@@ -39,9 +36,7 @@ export function proxyStatuses(
         (clash &&
           `${clashText(clash)}, so connections to that port go to the service instead of the HTTPS proxy; remove that port from the service`) ??
         linkProblem(node, progress, nowMs);
-      const unknown = problem ? "" : unknownProtocol(node, settings) || unknownRules(node, routes);
-      const needsUpgrade = unknown !== "";
-      return { ...statusOf(node, progress, problem || unknown), needsUpgrade };
+      return statusOf(node, progress, problem);
     });
   return statuses.sort((a, b) => a.hostname.localeCompare(b.hostname) || a.nodeId.localeCompare(b.nodeId));
 }
@@ -61,30 +56,7 @@ function unfitness(node: Node): string | undefined {
   if (isDown(node))
     return "the node is down, and gets no changes to routes or certificates; start the node, or remove it";
   if (isDockerNode(node.description)) return `the node runs Docker; run "tsctl migrate host" there, ${EXCLUDE}`;
-  if (hasFeature(node.description, "http-routes")) return undefined;
-  return `the node ${PHRASE.earlierRelease} of tswarm; upgrade it, ${EXCLUDE}`;
-}
-
-/** Such a proxy takes the header for a malformed request, so it believes no address. */
-function unknownProtocol(node: Node, { proxyProtocol }: IngressSettings): string {
-  if (!proxyProtocol || hasFeature(node.description, "proxy-protocol")) return "";
-  return (
-    `the node ${PHRASE.earlierRelease} of tswarm, which refuses connections with the PROXY protocol; ` +
-    `upgrade the node, ${EXCLUDE}`
-  );
-}
-
-function unknownRules(node: Node, routes: readonly ProxyRoute[]): string {
-  if (hasFeature(node.description, "route-conditions")) return "";
-  const hasRules = hasFeature(node.description, "route-rules");
-  const released = hasRules ? [] : forReleasedProxy(routes);
-  const hasShare = (test: (share: RouteShare) => unknown) => released.find(({ shares }) => shares.some(test));
-  const closed = hasRules ? routes.find(needsConditions) : hasShare(({ hiddenWeight }) => hiddenWeight);
-  const first = closed ?? hasShare(({ rules }) => rules);
-  const effect = closed ? "answers 503 for" : "ignores the settings of";
-  return first
-    ? `the node ${PHRASE.earlierRelease} of tswarm, which ${effect} ${first.host}${first.path}; upgrade the node, ${EXCLUDE}`
-    : "";
+  return undefined;
 }
 
 function linkProblem(node: Node, progress: Progress | undefined, nowMs: number): string {

@@ -20,8 +20,6 @@ interface Sums {
 /** What one report adds. */
 export interface Growth extends Sums {
   readonly serviceId: string;
-  /** Whether the outcomes are derived from the counts, for a node of an earlier release. */
-  readonly isEstimate: boolean;
 }
 
 const NONE: Sums = { counts: NO_COUNTS, outcomes: NO_OUTCOMES };
@@ -94,14 +92,8 @@ function growthOf(total: ServiceRequests, earlier: ServiceRequests | undefined):
   // A proxy that was started again counts from 0.
   const last = now.requests < (earlier?.counts?.requests ?? 0) ? undefined : earlier;
   const counts = combined(now, last?.counts ?? NO_COUNTS, -1);
-  const outcomes = total.outcomes ? combined(total.outcomes, last?.outcomes ?? NO_OUTCOMES, -1) : estimated(counts);
-  return { serviceId, counts, outcomes, isEstimate: !total.outcomes };
-}
-
-/** The counts do not tell pages apart, so all errors may be those of one. */
-function estimated({ requests, clientErrors, serverErrors }: RequestCounts): RequestOutcomes {
-  const successes = Math.max(0, requests - clientErrors - serverErrors);
-  return { ...NO_OUTCOMES, successes, samePageFailures: serverErrors };
+  const outcomes = combined(total.outcomes ?? NO_OUTCOMES, last?.outcomes ?? NO_OUTCOMES, -1);
+  return { serviceId, counts, outcomes };
 }
 
 function summed(a: Sums, b: Sums): Sums {

@@ -2,8 +2,8 @@
 import { isDeepStrictEqual } from "node:util";
 import type { ProxyRoute } from "../../../api/generated/tswarm/v1/ingress.js";
 import { RouteRules } from "../../../api/generated/tswarm/v1/route_rules.js";
-import { isProtected } from "../../../model/ingress/released-proxy.js";
 import { hostAndWildcard, matchesPath, routeOfRequest, sampleRequests } from "../../../model/ingress/route-paths.js";
+import { isProtected } from "../../../model/ingress/route-protection.js";
 import { includes, rangeOf } from "../../../model/network/address.js";
 
 export interface Opening {

@@ -16,8 +16,8 @@ import {
   MAX_WEIGHT,
   serviceRouting,
 } from "../../../model/ingress/http-routes.js";
-import { isProtected } from "../../../model/ingress/released-proxy.js";
 import { barePath, hostAndWildcard, routeOfRequest } from "../../../model/ingress/route-paths.js";
+import { isProtected } from "../../../model/ingress/route-protection.js";
 import { STACK_LABEL } from "../../../model/labels/stack-labels.js";
 import { ALGORITHM_LABEL } from "../../../model/network/load-balancing.js";
 import { ALLOW_LABEL } from "../../../model/rehearsal.js";

@@ -65,7 +65,7 @@ export function checkNetmasks(asked: IngressSettings, stored: IngressSettings): 
   }
 }
 
-/** Returns the stored settings that a request lacks altogether, as that of a client of an earlier release does. They stay as they are. */
+/** Returns the stored settings that a request lacks altogether. They stay as they are. */
 export function unnamedSettings(asked: IngressSettings, stored: IngressSettings): Partial<IngressSettings> {
   return Object.fromEntries(
     Object.entries(stored).filter(([key]) => asked[key as keyof IngressSettings] === undefined),

@@ -1,12 +1,8 @@
 /** The record of the ingress settings in the store. */
 import { IngressSettings } from "../../../api/generated/tswarm/v1/ingress.js";
 import { getOrAdd } from "../../../async/get-or-add.js";
-import { DEFAULT_POLICY } from "../../../model/ingress/http-labels.js";
-import { restrictsAccess } from "../../../model/ingress/http-settings.js";
-import { isBindingKey } from "../../../model/ingress/route-conditions.js";
 import type { StoreReader } from "../../../store/tables.js";
 import { addExtension, Records, type RecordWriter } from "../../resource-records.js";
-import { POLICIES } from "./policy-records.js";
 
 const KEY = "cluster";
 const NEVER_ENABLED = IngressSettings.create();
@@ -14,13 +10,13 @@ const NEVER_ENABLED = IngressSettings.create();
 export const SETTINGS = new Records("tswarm.ingress-settings", "tswarm.v1.IngressSettings", IngressSettings, () => KEY);
 
 /**
- * A leader of 87e7ad40 would serve all routes without the default policy. So while that restricts access, the stored settings have this constraint,
- * which no node matches: such a leader stops the proxies. Later leaders do not see it.
+ * Releases up to 0.7.0 stored these constraints, which no node matches, to keep the first leaders from running proxies
+ * without their policies. They are no part of the settings, and the next write drops them.
  */
-const GUARD = "node.labels.tswarm.default-policy==needs-a-newer-leader";
-/** It does the same to a leader of 0.3.0, which would ignore the later keys of any policy. */
-const CONDITIONS_GUARD = "node.labels.tswarm.policy-keys==need-a-newer-leader";
-const GUARDS = [GUARD, CONDITIONS_GUARD];
+const GUARDS: readonly string[] = [
+  "node.labels.tswarm.default-policy==needs-a-newer-leader",
+  "node.labels.tswarm.policy-keys==need-a-newer-leader",
+];
 const UNGUARDED = new WeakMap<IngressSettings, IngressSettings>();
 
 export function ingressSettings(read: StoreReader): IngressSettings {
@@ -35,13 +31,7 @@ export function withoutGuard(stored: IngressSettings): IngressSettings {
   }));
 }
 
-export function hasBindingPolicy(read: StoreReader): boolean {
-  return POLICIES.all(read).some(({ settings }) => Object.keys(settings).some(isBindingKey));
-}
-
 export function storeSettings(tx: RecordWriter, settings: IngressSettings): void {
-  const isGuarded = restrictsAccess(POLICIES.get(tx, DEFAULT_POLICY)?.settings ?? {});
-  const guards = [...(isGuarded ? [GUARD] : []), ...(hasBindingPolicy(tx) ? [CONDITIONS_GUARD] : [])];
   addExtension(tx, SETTINGS.kind);
-  SETTINGS.put(tx, { ...settings, constraints: [...settings.constraints, ...guards] });
+  SETTINGS.put(tx, settings);
 }

@@ -7,7 +7,6 @@ import { until } from "../../../../scripts/fabric/poll.js";
 import type { WantedServer } from "../../../../src/agent/ingress/wanted.js";
 import type { HttpTarget, ProxyRoute } from "../../../../src/api/generated/tswarm/v1/ingress.js";
 import type { RouteRules } from "../../../../src/api/generated/tswarm/v1/route_rules.js";
-import { forReleasedProxy } from "../../../../src/model/ingress/released-proxy.js";
 import { answerer, seenIn, send } from "./clients.js";
 import { RunningHaproxy } from "./running-haproxy.js";
 import { certificate, Task } from "./tasks.js";
@@ -172,16 +171,13 @@ test("while a reload fails, routes that have gained access rules are closed, and
     routeOf("b.test", marked("2")),
     routeOf("c.test", guard),
   ];
-  const setup: ProxySetup = { routes: forReleasedProxy(after), servers: { web: [heir] } };
+  const setup: ProxySetup = { routes: after, servers: { web: [heir] } };
   await t.throwsAsync(proxy.apply(setup), { message: /^HAProxy cannot reload: / });
   const all = () => answers(proxy, "a.test", "a.test/admin", "a.test/%61dmin", "b.test", "c.test", "gone.test");
   const during = await all();
   t.deepEqual(during.toSpliced(2, 1), ["heir", 503, "heir", 503, 404]);
   t.true(during[2] === 400 || during[2] === 503);
 
-  const note = JSON.parse(readFileSync(`${proxy.paths.folder}/wanted.json`, "utf8")) as { routes: ProxyRoute[] };
-  const weights = note.routes.flatMap(({ shares }) => shares.map(({ weight }) => weight));
-  t.deepEqual(weights, [0, 0, 0, 0], "an agent of 87e7ad40 that adopts the folder serves none of them");
   const adopted = await proxy.adopt().adopted();
   await proxy.control.apply({ ...wantedOf(setup), ...adopted });
   t.deepEqual((await all()).toSpliced(2, 1), ["heir", 403, "heir", 403, 404]);

@@ -3,7 +3,6 @@ import { Agent } from "node:http";
 import test, { type ExecutionContext } from "ava";
 import * as fc from "fast-check";
 import type { ProxyRoute } from "../../../../src/api/generated/tswarm/v1/ingress.js";
-import { forReleasedProxy } from "../../../../src/model/ingress/released-proxy.js";
 import { routeOfRequest } from "../../../../src/model/ingress/route-paths.js";
 import "../../../seed.js";
 import { rounds } from "../../../soak.js";
@@ -23,7 +22,7 @@ async function start(t: ExecutionContext, routes: readonly ProxyRoute[]) {
   const servers = Object.fromEntries(tasks.map((task) => [task.taskId, [task]]));
   const agent = new Agent({ keepAlive: true });
   t.teardown(() => agent.destroy());
-  const proxy = await RunningHaproxy.start(t, { routes: forReleasedProxy(routes), servers });
+  const proxy = await RunningHaproxy.start(t, { routes, servers });
   return { proxy, servers, ask: (address: string) => answerer(proxy, `http://${address}`, { agent }) };
 }
 
@@ -34,7 +33,7 @@ test("the proxy chooses the route that the model names, also after changes at ru
   const requests = ["/", "/a", "/a/", "/ab", "/ab/", "/abc", "/a.php", "/a/b", "/a/b/", "/a/bc", "/a/b/c", "/c"];
   const property = fc.property(fc.shuffledSubarray(addresses, { maxLength: 8 }), async (chosen) => {
     const routes = chosen.map((address, at) => plain(address, Object.keys(servers)[at % 4]!));
-    await proxy.apply({ routes: forReleasedProxy(routes), servers });
+    await proxy.apply({ routes, servers });
     for (const path of requests) {
       const expected = routeOfRequest(routes, "x.wild.test", path)?.shares[0]?.serviceId ?? 404;
       const answer = await ask(`x.wild.test${path}?q=/a`);

@@ -67,6 +67,5 @@ export class BlockChannel {
 }
 
 export class ChannelClosed extends Error {
-  override readonly message =
-    "the other node has closed the connection; if that node runs an older tswarm, upgrade the node";
+  override readonly message = "the other node has closed the connection";
 }

@@ -58,7 +58,7 @@ export function authorityKey(authority: string): string {
   return last.key;
 }
 
-/** Lists the ids of all records when their keys cannot be unsealed: a leader of an earlier release drops the sealing key when it makes an unlock key. */
+/** Lists the ids of all records when their keys cannot be unsealed: a leader of Docker or of an earlier release may have dropped the sealing key when it made an unlock key. */
 export function lostRecords(read: StoreReader): readonly string[] {
   if (hasSealingKey(read)) return [];
   return [CERTIFICATES, ACCOUNTS, PRIVATE_CA].flatMap(({ kind }) =>

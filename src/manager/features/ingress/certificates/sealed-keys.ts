@@ -1,5 +1,5 @@
 /**
- * Seals private keys before they go into records. Managers of earlier releases, and Docker's, show any record to whoever may watch or list them.
+ * Seals private keys before they go into records. Docker's managers show any record to whoever may watch or list them.
  * The sealing key is among the cluster's unlock keys, under a subsystem of its own: all of those managers hide that entry as they hide
  * the key of the cluster's root.
  */

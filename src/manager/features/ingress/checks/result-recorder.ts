@@ -33,7 +33,7 @@ export class ResultRecorder {
 
   /** @param row one on the ingress network */
   published(nodeId: string, { taskId, state, checks }: Endpoint): void {
-    // Until its checks begin, a task keeps what it was assigned with. One that serves without any is on an older node.
+    // Until its checks begin, a task keeps what it was assigned with. One that serves without any is not checked.
     if (!checks && state !== EndpointState.ENDPOINT_ACTIVE) return;
     const task = this.#store.view((read) => read.get("task", taskId));
     if (task?.nodeId !== nodeId) return;

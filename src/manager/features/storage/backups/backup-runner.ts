@@ -9,7 +9,6 @@ import type { StoreReader } from "../../../../store/tables.js";
 import type { Transaction } from "../../../../store/transaction.js";
 import { scrubbed } from "../../../events/wording.js";
 import { CALL_RETRY_MS, CALL_TIMEOUT_MS, isTemporary, nodeError, type Operation } from "../volumes/operation-driver.js";
-import { checkKeepsAnonymous } from "./anonymous-volume-check.js";
 import { noteFaulty } from "./bad-backups.js";
 import { notEndedText, type ResticStep, type StepDependencies } from "./node-steps.js";
 import { isRunning, RUNS, recordOf, TARGETS } from "./records.js";
@@ -74,7 +73,6 @@ export class BackupRunner implements Operation {
     const { store, caller, clock } = this.#deps;
     const { id: runId, nodeId, volume } = run;
     try {
-      if (step.$case === "open") await checkKeepsAnonymous(run, this.#deps);
       const repository = store.view((read) => repositoryOf(read, TARGETS.get(read, run.target)!, volume));
       const record = store.view((read) => recordOf(read, run));
       const request = { nodeId, runId, volume, repository, step, damagedIds: damagedIds(record) };

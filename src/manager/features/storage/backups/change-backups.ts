@@ -5,7 +5,6 @@
 import { BackupRun_Phase as Phase } from "../../../../api/generated/tswarm/v1/backups.js";
 import { timestampMs } from "../../../../api/time.js";
 import type { Clock } from "../../../../async/clock.js";
-import { hasFeature } from "../../../../model/labels/node-labels.js";
 import { newObjectId } from "../../../../store/object-id.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import type { Transaction } from "../../../../store/transaction.js";
@@ -47,9 +46,9 @@ export class ChangeBackups implements Reconciler {
   }
 
   async reconcile(): Promise<number | undefined> {
-    const { store, nodeId } = this.#deps;
+    const { store } = this.#deps;
     if (this.#compareMs === undefined || this.#compareMs > this.#loopClock.now()) return this.#compareMs;
-    const behind = store.view((read) => targetsBehind(read, nodeId));
+    const behind = store.view(targetsBehind);
     this.#compareMs = behind.length > 0 ? this.#loopClock.now() + GATHER_MS : undefined;
     for (const subject of behind) await store.update((tx) => this.#beginRun(tx, subject));
     return this.#compareMs;
@@ -67,9 +66,7 @@ export class ChangeBackups implements Reconciler {
 }
 
 /** Lists the scheduled backups of the state whose last one lacks a change. */
-function targetsBehind(read: StoreReader, selfId: string): readonly WantedSubject[] {
-  // COMPAT(0.6.0): an older agent would make ordinary backups, which push out the scheduled ones.
-  if (!hasFeature(read.get("node", selfId)?.description, "change-backups")) return [];
+function targetsBehind(read: StoreReader): readonly WantedSubject[] {
   const subjects = wantedSubjects(read, []);
   const digest = subjects.length > 0 ? stateDigest(read) : "";
   return subjects.filter((subject) => recordOf(read, subject).stateDigest !== digest);

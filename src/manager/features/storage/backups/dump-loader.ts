@@ -7,7 +7,6 @@ import type {
 } from "../../../../api/generated/tswarm/v1/restores.js";
 import { isDump } from "../../../../model/backups/health.js";
 import { BACKUP_LABEL, NO_LOAD, usesBackupLabel } from "../../../../model/backups/labels.js";
-import { hasFeature } from "../../../../model/labels/node-labels.js";
 import { inRehearsal } from "../../../../model/rehearsal.js";
 import { slotUser, volumeUses } from "../../../../model/volumes/volume-use.js";
 import { readWorkload } from "../../../../model/workload.js";
@@ -73,11 +72,6 @@ export function loadOf(
   const { service, slot } = loaderSlot(read, loader);
   const { load: command, loadsOffline: isOffline } = volumePolicies(read).get(volume)?.policy ?? {};
   if (!command) throw failedPrecondition(`volume ${volume} no longer has the label ${BACKUP_LABEL.load}`);
-  if (isOffline && !hasFeature(read.get("node", nodeId)?.description, "offline-loads")) {
-    throw failedPrecondition(
-      `its tswarm is too old for the label ${BACKUP_LABEL.loadOffline}; upgrade the node, or choose another node with --to`,
-    );
-  }
   const task = inRehearsal({ ...plannedTask(service), slot, nodeId }, rehearsalId(read));
   const { secrets, configs } = readWorkload(task.spec).settings;
   return {

@@ -40,11 +40,6 @@ export function makerAt(read: StoreReader, { takeOverMs = 0, knowsMakers }: Back
   return { id: ownMakerId(read), predecessors, takeOverMs, unnamedUntilMs };
 }
 
-/** COMPAT(0.3.0): whether a node that cannot tell makers apart may go on applying the retention. */
-export function isUnchangedSinceUpgrade(read: StoreReader, target: BackupTarget): boolean {
-  return !target.knowsMakers && !target.takeOverMs && !lastRestore(read);
-}
-
 /** Names the maker of a backup that is about to be read, unless the backup is this cluster's. */
 export function makerWarnings(read: StoreReader, name: string, snapshot: Snapshot): string[] {
   const target = TARGETS.get(read, name);

@@ -11,7 +11,7 @@ import {
 } from "../../../../api/generated/tswarm/v1/restic.js";
 import { compareTimes } from "../../../../api/time.js";
 import { isOwn, originOf } from "../../../../model/backups/makers.js";
-import { hasFeature, isDockerNode } from "../../../../model/labels/node-labels.js";
+import { isDockerNode } from "../../../../model/labels/node-labels.js";
 import { failedPrecondition, StatusError } from "../../../../rpc/status-error.js";
 import { newObjectId } from "../../../../store/object-id.js";
 import type { StoreReader } from "../../../../store/tables.js";
@@ -40,9 +40,8 @@ export function backupNodeProblem(node: Node): string | undefined {
 
 /** Says why a node's agent makes no backups, which no later attempt would change; undefined when it does. */
 export function backupAgentProblem(node: Node): string | undefined {
-  const name = `node ${hostnameOf(node)}`;
-  if (isDockerNode(node.description)) return `${name} runs Docker; run "tsctl migrate host" there first`;
-  return hasFeature(node.description, "backups") ? undefined : `${name} runs an older tswarm; upgrade it first`;
+  if (!isDockerNode(node.description)) return undefined;
+  return `node ${hostnameOf(node)} runs Docker; run "tsctl migrate host" there first`;
 }
 
 /**
@@ -62,29 +61,13 @@ export async function listSnapshots(
   const repository = store.view((read) => repositoryOf(read, target, volume));
   const subject = { volume, target: target.name };
   const { last, faultyIds } = store.view((read) => recordOf(read, subject));
-  const snapshots = await listWithMakers(dependencies, { nodeId, volume, repository });
+  const { snapshots } = await runSteps(dependencies, { nodeId, volume, repository }, [{ $case: "list", value: {} }]);
   // After `tswarmd restore`, the last known backup may have expired in favour of later ones. That is no loss.
   const isLater = (one: Snapshot) =>
     one.maker && isOwn(repository.maker!, originOf(one)) && compareTimes(one.time, last?.time) > 0;
   if (last && !snapshots.some((one) => one.id === last.id || isLater(one)))
     await store.update((tx) => noteMissing(tx, subject, last.id));
   return snapshots.filter(({ id }) => !faultyIds.includes(id));
-}
-
-async function listWithMakers(dependencies: StepDependencies, place: RepositoryOnNode): Promise<readonly Snapshot[]> {
-  const { store } = dependencies;
-  const { nodeId } = place;
-  const listOn = async (id: string) =>
-    (await runSteps(dependencies, { ...place, nodeId: id }, [{ $case: "list", value: {} }])).snapshots;
-  const snapshots = await listOn(nodeId);
-  const knowsMakers = store.view((read) => hasFeature(read.get("node", nodeId)?.description, "backup-makers"));
-  if (knowsMakers || nodeId === dependencies.nodeId) return snapshots;
-  // COMPAT(0.3.0): an older node lists no makers. A repository that only it reaches has no other cluster's.
-  const named = await listOn(dependencies.nodeId).catch((error: unknown) => {
-    if (!(error instanceof StatusError)) throw error;
-    return [];
-  });
-  return snapshots.map((one) => named.find(({ id }) => id === one.id) ?? one);
 }
 
 export function readyVolumeNode(read: StoreReader, volume: string): string | undefined {

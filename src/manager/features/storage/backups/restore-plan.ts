@@ -7,7 +7,7 @@ import { type DumpLoader, VolumeRestore } from "../../../../api/generated/tswarm
 import type { VolumePin } from "../../../../api/generated/tswarm/v1/volume_pins.js";
 import { timestampMs, timestampOf } from "../../../../api/time.js";
 import { migrateCommand } from "../../../../model/backups/lost-schema-migrations.js";
-import { hasFeature, isDockerNode } from "../../../../model/labels/node-labels.js";
+import { isDockerNode } from "../../../../model/labels/node-labels.js";
 import { isDown } from "../../../../model/nodes/node-state.js";
 import { directoryOf } from "../../../../model/volumes/volume-directories.js";
 import { BEFORE_RESTORE } from "../../../../model/volumes/volume-needs.js";
@@ -120,9 +120,6 @@ export function planRestore(order: RestoreOrder, read: StoreReader): RestorePlan
   warnings.unshift(...makerWarnings(read, target, snapshot));
   if (!order.isAlone) warnings.push(...memberWarnings(read, members, isLost));
   if (order.acceptsSize && !loader) warnings.push("--accept-size has no effect, because no dump is loaded");
-  if (loader && !hasFeature(node.description, "offline-loads")) {
-    warnings.push(`node ${hostnameOf(node)} runs an older tswarm, which does not check the size of what it loads`);
-  }
   if (isDamaged(snapshot, recordOf(read, { volume: source, target }))) {
     warnings.push(`the last check found backup ${snapshot.id} damaged, so its restore will probably fail`);
   }
@@ -220,16 +217,10 @@ function chooseNode(order: RestoreOrder, { fromNodeId, slots, neighbours }: Node
   const loading = source !== volume && loader ? [loaderSlot(read, loader)] : [];
   const needed = [...slots, ...loading];
   const tasks = plannedTasks(needed, read).map((task) => withoutLostTie(task, read));
-  const isFile = order.snapshot.file !== undefined || PINS.get(read, source)?.isFile;
   const refusal = (entry: NodeEntry): string | undefined => {
     const node = entry.node!;
     if (!isReachable(read, node.id)) return "is not ready";
     if (isDockerNode(node.description)) return "runs Docker";
-    if (!hasFeature(node.description, directoryOf(volume) ? "pinned-directories" : "backups"))
-      return "runs an older tswarm";
-    if (isFile && !hasFeature(node.description, "pinned-files"))
-      return "runs an older tswarm, which cannot restore single files";
-    if (loader && !hasFeature(node.description, "dump-loads")) return "runs an older tswarm, which cannot load dumps";
     // Skip the trial placement on the current node: the running tasks would count against their own replacements.
     if (node.id === fromNodeId && survey.found.has(node.id)) return undefined;
     if (!acceptsTasks(node)) return "is drained or paused";

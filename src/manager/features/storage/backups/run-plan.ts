@@ -8,7 +8,6 @@ import { humanDuration, timestampMs, timestampOf } from "../../../../api/time.js
 import { damageText } from "../../../../model/backups/health.js";
 import { BACKUP_LABEL } from "../../../../model/backups/labels.js";
 import { hasBudget } from "../../../../model/budgets/budget-labels.js";
-import { hasFeature } from "../../../../model/labels/node-labels.js";
 import { taskName } from "../../../../model/labels/task-label.js";
 import { wasKilled } from "../../../../model/task-states.js";
 import type { StoreReader } from "../../../../store/tables.js";
@@ -100,13 +99,7 @@ export function afterStep(before: BackupRun, answer: ResticStepResponse, read: S
   }
   if (!snapshot) return failedRun(run, `node ${run.nodeName} reported no new backup`, nowMs);
   const consistency = run.phase === Phase.COPYING && stopsTasks(run) ? snapshot.consistency : run.consistency;
-  const made = { ...inPhase(run, Phase.PRUNING, nowMs), snapshot, consistency };
-  return hasFeature(read.get("node", run.nodeId)?.description, "backup-checks")
-    ? { ...made, isUnchecked: true }
-    : withWarnings(
-        made,
-        `the backup was not checked, because node ${run.nodeName} runs an older tswarm; upgrade the node`,
-      );
+  return { ...inPhase(run, Phase.PRUNING, nowMs), snapshot, consistency, isUnchecked: true };
 }
 
 /** Damage fails the run if it concerns the new backup. */

@@ -5,7 +5,6 @@ import { Consistency } from "../../../../api/generated/tswarm/v1/restic.js";
 import { timestampOf } from "../../../../api/time.js";
 import type { BackupSubject } from "../../../../model/backups/health.js";
 import { BACKUP_LABEL, DEFAULT_KEEP, parseKeep } from "../../../../model/backups/labels.js";
-import { hasFeature } from "../../../../model/labels/node-labels.js";
 import { writeHold } from "../../../../model/status/refusal.js";
 import { isRemoteOrPerNode } from "../../../../model/volumes/joined-volumes.js";
 import { failedPrecondition, notFound, resourceExhausted } from "../../../../rpc/status-error.js";
@@ -16,7 +15,6 @@ import { isWanted, stateOf } from "../../../task-rules/task-life.js";
 import { PINS } from "../volumes/records.js";
 import { checkUnlocked, locked } from "../volumes/volume-lock.js";
 import { doubtReason, undecidedReason } from "../volumes/wait-reasons.js";
-import { isUnchangedSinceUpgrade } from "./maker-identity.js";
 import { backupNodeProblem } from "./node-steps.js";
 import { type VolumePolicy, volumePolicies } from "./policies.js";
 import { BACKUPS, isRunning, newestRun, RUNS, recordOf, TARGETS } from "./records.js";
@@ -92,7 +90,6 @@ export function newRun(read: StoreReader, request: RunRequest, labels: VolumePol
   const stored = TARGETS.get(read, target)!;
   const node = read.get("node", nodeId);
   const retention = pin ? labels?.policy?.retention : parseKeep(stored.clusterKeep || DEFAULT_KEEP);
-  const mayPrune = !pin || hasFeature(node?.description, "backup-makers") || isUnchangedSinceUpgrade(read, stored);
   const run = BackupRun.fromPartial({
     id,
     groupId,
@@ -106,11 +103,7 @@ export function newRun(read: StoreReader, request: RunRequest, labels: VolumePol
     stateDigest: volume === "" ? stateDigest(read) : undefined,
     command: dump ?? [],
     consistency: dump || !pin ? CONSISTENCY_DUMP : isLive ? CONSISTENCY_LIVE : CONSISTENCY_STOPPED,
-    retention: mayPrune ? retention : undefined,
-    warnings:
-      mayPrune || !retention
-        ? []
-        : [`old backups are not removed, because node ${nodeName} runs an older tswarm; upgrade the node`],
+    retention,
     started: timestampOf(now.hostMs),
     since: timestampOf(now.clusterMs),
   });

@@ -17,7 +17,7 @@ const MAX_STOPPED_IDS = 100;
 export function writeRun(tx: Transaction, run: BackupRun): void {
   const before = RUNS.get(tx, run.id);
   const snapshot = TARGETS.get(tx, run.target) && run.snapshot;
-  // COMPAT(0.2.0): protect the earlier backups at once, because an older leader would prune without a check.
+  // The earlier backups are protected as soon as the snapshot exists, whatever its check finds.
   if (snapshot && !before?.snapshot) noteLineage(tx, run, snapshot);
   const isNewBackup = snapshot && !run.isUnchecked && (!before?.snapshot || before.isUnchecked);
   const shrinkage = isNewBackup ? noteBackup(tx, run, snapshot) : undefined;

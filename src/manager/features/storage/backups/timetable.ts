@@ -41,7 +41,7 @@ export function nextTimeMs({ schedule, timeZone }: Timetable, afterMs: number): 
   return parseCron(schedule, timeZone).next(afterMs);
 }
 
-/** Returns the backup that is due. A backup by hand, or an older leader's run, covers the scheduled times before it. */
+/** Returns the backup that is due. A backup by hand, or a run that an earlier release has recorded, covers the scheduled times before it. */
 export function dueBackup({ schedule, timeZone }: Timetable, record: BackupRecord, nowMs: number): Due {
   const moments = [record.handled, record.covered].map(timestampMs).filter((atMs) => atMs > 0 && atMs <= nowMs);
   const spans = moments.reduce<Due["spans"]>(beginningAt, record.spans);

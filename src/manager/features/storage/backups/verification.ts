@@ -4,10 +4,8 @@
  */
 import { type VerifyBackupsRequest, VerifyBackupsResponse } from "../../../../api/generated/tswarm/v1/backups.js";
 import { ResticService, ResticStepRequest } from "../../../../api/generated/tswarm/v1/restic.js";
-import { type Feature, hasFeature } from "../../../../model/labels/node-labels.js";
 import { failedPrecondition, invalidArgument, StatusError } from "../../../../rpc/status-error.js";
 import type { Cause } from "../../../../store/cause.js";
-import type { StoreReader } from "../../../../store/tables.js";
 import { nodeNameOf } from "../../../calls/names.js";
 import { CALL_TIMEOUT_MS, isTemporary, nodeError } from "../volumes/operation-driver.js";
 import { checkVolumeName } from "../volumes/volume-pins-service.js";
@@ -33,9 +31,7 @@ export async function verifyBackups(
   const subject = { volume, target: target.name };
   const run = store.view((read) => newestRun(read, recordOf(read, subject)));
   if (run && isRunning(run) && !hasBegun) return VerifyBackupsResponse.fromPartial(subject);
-  // COMPAT(0.3.0): an older node would repair a read-only repository, and remove the backups of other clusters.
-  const feature = target.isReadOnly || removesDamaged ? "backup-makers" : "backup-checks";
-  const nodeId = store.view((read) => checkingNode(read, volume, feature)) ?? selfId;
+  const nodeId = store.view((read) => readyVolumeNode(read, volume)) ?? selfId;
   const nodeName = store.view((read) => nodeNameOf(read, nodeId));
   const repository = ends ? undefined : store.view((read) => repositoryOf(read, target, volume));
   const ask = async (step: ResticStep, damagedIds: readonly string[] = []) => {
@@ -66,9 +62,4 @@ export async function verifyBackups(
   const { last } = store.view((read) => recordOf(read, subject));
   await record({ ...damage, snapshotIds: damage.snapshotIds.filter((one) => one === last?.id) });
   return response;
-}
-
-function checkingNode(read: StoreReader, volume: string, feature: Feature): string | undefined {
-  const nodeId = readyVolumeNode(read, volume);
-  return hasFeature(read.get("node", nodeId ?? "")?.description, feature) ? nodeId : undefined;
 }

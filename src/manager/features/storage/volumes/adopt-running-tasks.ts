@@ -1,4 +1,4 @@
-/** Pins the volumes of tasks that were placed without a pin, as before an upgrade or under Docker's leader. */
+/** Pins the volumes of tasks that were placed without a pin, as by 0.1.0 or under Docker's leader. */
 
 import { isDeepStrictEqual } from "node:util";
 import type { Service, Task } from "../../../../api/generated/docker/swarmkit/v1/objects.js";

@@ -3,7 +3,7 @@ import type { Node, Service } from "../../../../api/generated/docker/swarmkit/v1
 import type { ServiceSpec } from "../../../../api/generated/docker/swarmkit/v1/specs.js";
 import { Mount_Type as MountType, NodeRole } from "../../../../api/generated/docker/swarmkit/v1/types.js";
 import { PRE_START_OF_LABEL } from "../../../../model/hooks/pre-start.js";
-import { hasFeature, lacksFeature } from "../../../../model/labels/node-labels.js";
+import { isDockerNode } from "../../../../model/labels/node-labels.js";
 import { deniesHostAccess } from "../../../../model/privileges/host-access.js";
 import { isSideFile } from "../../../../model/volumes/side-files.js";
 import {
@@ -107,20 +107,11 @@ export function directoryProblem(
   const { found, vacant, refusals = new Map<string, string>() } = survey;
   const description = (nodeId: string) => read.get("node", nodeId)?.description;
   const used = read.find("task", "service", serviceId).flatMap((task) => (isOnNode(task) ? task.nodeId : []));
-  const older = used.find((nodeId) => !hasFeature(description(nodeId), "pinned-directories"));
-  if (older !== undefined) {
+  const ofDocker = used.find((nodeId) => isDockerNode(description(nodeId)));
+  if (ofDocker !== undefined) {
     return (
-      `label ${PIN_LABEL}: the service runs on node ${nodeNameOf(read, older)}, which has Docker or an older tswarm; ` +
-      "upgrade that node first"
-    );
-  }
-  const isOlderManager = (node: Node) =>
-    node.role === NodeRole.MANAGER && lacksFeature(node.description, "pinned-files");
-  const manager = [...found.values()].some(({ isFile }) => isFile) && read.all("node").find(isOlderManager);
-  if (manager) {
-    return (
-      `label ${PIN_LABEL}: ${directoryOf(name)} is a single file, and manager ${nodeNameOf(read, manager.id)} has an older tswarm; ` +
-      "upgrade that manager first"
+      `label ${PIN_LABEL}: the service runs on node ${nodeNameOf(read, ofDocker)}, which runs Docker; ` +
+      'run "tsctl migrate host" there first'
     );
   }
   const { nodeId: holder = "", nodeName } = PINS.get(read, name) ?? {};
@@ -135,8 +126,7 @@ export function directoryProblem(
   const others = found.size > 0 || vacant?.size ? [] : [...refusals.keys()];
   const nodeId = [...used, ...others.filter((id) => !deniesHostAccess(description(id)))].find((id) => refusals.has(id));
   if (!nodeId) return undefined;
-  const hint = hasFeature(description(nodeId), "pinned-files") ? "" : "; for a single file, upgrade that node first";
-  return `label ${PIN_LABEL}: on node ${nodeNameOf(read, nodeId)}, ${refusals.get(nodeId)}${hint}`;
+  return `label ${PIN_LABEL}: on node ${nodeNameOf(read, nodeId)}, ${refusals.get(nodeId)}`;
 }
 
 /** Warns where a pinned directory is missing, or is not protected by its pin. @param service as it would be */

@@ -4,7 +4,7 @@ import type { Node, Service, Task } from "../../../../api/generated/docker/swarm
 import { NodeStatus_State as NodeState } from "../../../../api/generated/docker/swarmkit/v1/types.js";
 import { VolumeMove, type VolumePin } from "../../../../api/generated/tswarm/v1/volume_pins.js";
 import { timestampOf } from "../../../../api/time.js";
-import { hasFeature, isDockerNode } from "../../../../model/labels/node-labels.js";
+import { isDockerNode } from "../../../../model/labels/node-labels.js";
 import { writeHold } from "../../../../model/status/refusal.js";
 import { isRemoteOrPerNode } from "../../../../model/volumes/joined-volumes.js";
 import { directoryOf, movingByRestore } from "../../../../model/volumes/volume-directories.js";
@@ -181,8 +181,6 @@ function checkSource({ name, nodeId, nodeName }: VolumePin, { names }: VolumeGro
       `volume ${name} is on node ${nodeName}, which runs Docker; run "tsctl migrate host" there first`,
     );
   }
-  if (!hasFeature(node.description, "volume-pins"))
-    throw failedPrecondition(`node ${hostnameOf(node)} runs an older tswarm; upgrade it first`);
   const problem = stayingUser(read, nodeId, names);
   if (problem !== undefined) throw failedPrecondition(problem);
   return node;
@@ -245,8 +243,7 @@ function chooseTarget(request: MoveRequest, from: Node, group: VolumeGroup, read
 function targetProblem(node: Node, { names }: VolumeGroup, survey: Survey): string | undefined {
   if (node.status?.state !== NodeState.READY) return "is not ready";
   if (!acceptsTasks(node)) return "is drained or paused";
-  if (!hasFeature(node.description, "volume-pins"))
-    return isDockerNode(node.description) ? "runs Docker" : "runs an older tswarm";
+  if (isDockerNode(node.description)) return "runs Docker";
   const taken = names.find((name) => survey(name).found.has(node.id));
   if (taken === undefined) return undefined;
   return (

@@ -1,6 +1,5 @@
 /** Surveys volumes: asks all nodes which copies they have, since a volume of Docker's is known only to its node. */
 
-import { status } from "@grpc/grpc-js";
 import type { Node } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState } from "../../../../api/generated/docker/swarmkit/v1/types.js";
 import {
@@ -70,15 +69,12 @@ export class Surveyor {
     );
     const question =
       directories.length > 0 ? { names: directories, keeps: search === "keep", takesFiles: true } : undefined;
-    const unsure = new Set<string>();
     const ask = (withUsage: boolean) => async (node: Node) => {
       const name = names.length === 1 ? names[0]! : "";
       const request = { nodeId: node.id, name, withUsage, withFiles, directories: question };
       const { volumes, isWhole, directories: answer } = await this.#list(node, request);
       for (const one of answer?.vacant ?? []) searched.get(one)?.vacant.add(node.id);
       for (const [one, why] of Object.entries(answer?.refusals ?? {})) searched.get(one)?.refusals.set(node.id, why);
-      // COMPAT(0.2.0): an older node answers without having looked for directories.
-      if (node.description && !answer && !withUsage) unsure.add(node.id);
       for (const volume of volumes) found.get(volume.name)?.set(node.id, volume);
       if (!isWhole && !withUsage) silent.add(node.id);
     };
@@ -96,7 +92,7 @@ export class Surveyor {
     }
     return (name) => ({
       found: found.get(name) ?? NOT_FOUND,
-      silent: searched.has(name) ? new Set([...silent, ...unsure]) : silent,
+      silent,
       ...searched.get(name),
     });
   }
@@ -114,8 +110,7 @@ export class Surveyor {
       return { ...answer, isWhole: answer.problem === "" };
     } catch (error) {
       if (!(error instanceof StatusError)) throw error;
-      // COMPAT(0.1.0): those agents have no volumes.
-      return { volumes: [], isWhole: error.code === status.UNIMPLEMENTED };
+      return { volumes: [], isWhole: false };
     }
   }
 }

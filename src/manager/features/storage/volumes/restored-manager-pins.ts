@@ -19,7 +19,7 @@ import { followsVolumes, liveUsers, restartElsewhere } from "./volume-users.js";
 /** Keeps tasks off the restored node's volumes until the node has shown that it has the pinned copies. */
 export function doubtPins(tx: Transaction, { nodeId, timeMs }: StateRestore): void {
   if (!nodeId || !tx.get("node", nodeId)) return;
-  // COMPAT(0.1.0): the restored state may have no pins yet.
+  // A state that 0.1.0 has stored has no pins yet.
   for (const { id } of tx.find("task", "node", nodeId)) adoptTask(tx, id);
   const held = PINS.all(tx).filter((pin) => pin.nodeId === nodeId);
   for (const pin of held) PINS.put(tx, { ...pin, doubt: Doubt.UNCHECKED });

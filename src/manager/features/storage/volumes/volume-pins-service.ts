@@ -101,7 +101,6 @@ export class VolumePins {
       moves: MOVES.all(read),
       kept: { names: [...new Set([...keptVolumes(read), ...projectVolumes(read)])] },
       startFirstServices: overlappingServices(read),
-      outdatedManagers: [],
     }));
   }
 

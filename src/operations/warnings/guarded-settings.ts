@@ -1,6 +1,6 @@
 /**
- * Finds the settings of a service that a leader of an older version would store as any label, and then ignore. A newer manager forwards writes to it
- * unchecked, so the client has to refuse them. Routes and schedules have calls of their own. The module is pure.
+ * Finds the settings of a service that Docker's managers would store as any label, and then ignore. Clients have them
+ * checked before they write anything. Routes and schedules have calls of their own. The module is pure.
  */
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { usesBackupLabels } from "../../model/backups/labels.js";
@@ -38,6 +38,6 @@ const SETTINGS: readonly (readonly [what: string, read: (spec: ServiceSpec | und
 ];
 
 /** Names the first such setting that a change adds or alters. @param before undefined for a new service */
-export function unknownToOlderLeader(spec: ServiceSpec, before: ServiceSpec | undefined): string | undefined {
+export function newGuardedSetting(spec: ServiceSpec, before: ServiceSpec | undefined): string | undefined {
   return SETTINGS.find(([, read]) => read(spec) && read(spec) !== read(before))?.[0];
 }
