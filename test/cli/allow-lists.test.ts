@@ -4,14 +4,14 @@ import { join } from "node:path";
 import test from "ava";
 import { Node } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
-import { NodeStatus_State } from "../../src/api/generated/docker/swarmkit/v1/types.js";
+import { NodeRole, NodeStatus_State } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { draftService } from "../../src/cli/service/spec/create.js";
 import { readServiceUpdate } from "../../src/cli/service/spec/update.js";
 import { CHANGES } from "../../src/manager/features/monitoring/history/lanes.js";
 import { oneLine } from "../../src/model/text/message-parts.js";
 import { checkChange } from "../../src/operations/volumes/check-service.js";
 import { OLDER_AGENT } from "../load-balancer-labels.js";
-import { database, FROM, LONG, report, TO, WITHOUT_NAMES, WITHOUT_NFTABLES } from "../manager/allow-lists/bed.js";
+import { database, FROM, LONG, report, TO, WITHOUT_NFTABLES } from "../manager/allow-lists/bed.js";
 import { app, startShop } from "../manager/deployments/shop.js";
 import type { TestCluster } from "../manager/test-cluster.js";
 
@@ -226,29 +226,16 @@ test("a deployment that undoes itself keeps the narrower list", async (t) => {
   t.deepEqual([images(), labelsOf(cluster, "shop_db")[TO]], [["db:1"], "public:443"], stderr);
 });
 
-test("every client refuses a first list while the leader would ignore it", async (t) => {
+test("every client refuses a first list while a Docker manager could lead", async (t) => {
   const { cluster } = await startShop(t);
-  await report(cluster, 1, OLDER_AGENT);
+  const description = { hostname: "m2", engine: { engineVersion: "28.5.2" } };
+  const docker = Node.fromPartial({ id: "m2", role: NodeRole.MANAGER, description });
+  await cluster.manager.store.update((tx) => tx.create("node", docker));
   const connection = cluster.connect(t);
   const change = { current: undefined, spec: database({ [TO]: "none" }) };
   await t.throwsAsync(checkChange(connection, change, { declaredVolumes: async () => [] }), {
-    message: /tswarm.allow-to is not possible while a manager runs an earlier release/,
+    message: /tswarm.allow-to needs tswarm on all managers, .* on m2 first/,
   });
-});
-
-test("every client explains that a leader of 0.6.0 knows no names", async (t) => {
-  const { cluster, run, deploy } = await startShop(t);
-  await report(cluster, 1, WITHOUT_NAMES);
-  const change = { current: undefined, spec: database({ [TO]: "host-gateway" }) };
-  const message = /the use of host names or host-gateway in the label tswarm.allow-to .* upgrade \S+ (managers )?first/;
-  await t.throwsAsync(checkChange(cluster.connect(t), change, { declaredVolumes: async () => [] }), { message });
-  await run(`${CREATE} --allow-to public`);
-  for (const line of [
-    "service update --detach db --allow-to-add a.example",
-    deploy({ db: app("db:1", {}, { [TO]: "a.example" }) }),
-  ]) {
-    t.regex(oneLine((await run(line, 1)).stderr), message, line);
-  }
 });
 
 test("a write warns of a new name, of a wildcard that ends connections, and of names that open nothing", async (t) => {

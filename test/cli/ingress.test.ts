@@ -29,8 +29,7 @@ import { ManagerGroup, type ManagerHost, WITHOUT_HEARTBEATS } from "../manager/m
 import { nodeId, processService } from "../manager/test-cluster.js";
 import { withOneLine } from "../one-line.js";
 import { temporaryDirectory } from "../temporary-directory.js";
-import { Peer } from "./peer.js";
-import { execute, tsctl as tsctlOfPeer } from "./run.js";
+import { execute } from "./run.js";
 
 const ENABLE = ["ingress", "enable", "--email", "admin@example.test", "--acme-directory", "https://ca.invalid/dir"];
 

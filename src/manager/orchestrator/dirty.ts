@@ -7,7 +7,7 @@ import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { HttpTarget } from "../../api/generated/tswarm/v1/ingress.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { type Constraint, nodeMatches, parseConstraints } from "../../model/constraint.js";
-import { ROUTE_CAPABILITIES, routeCapability, serviceRouting } from "../../model/ingress/http-routes.js";
+import { hasHostlessCheck, serviceRouting } from "../../model/ingress/http-routes.js";
 import { askedTarget, isSameTarget, lacksTarget } from "../../model/ingress/http-targets.js";
 import { isMadeByDocker } from "../../model/labels/task-label.js";
 import { publishesAlike, publishingOf } from "../../model/ports/publish-label.js";
@@ -49,10 +49,9 @@ export class DirtyCheck {
     const difference = this.#compare(task.spec);
     if (difference === "different" || !this.#hasEndpoint(task)) return true;
     if (lacksTarget(task, this.#target)) return true;
-    // The scheduler follows the task's own labels, so it would go on waiting for a node that knows rules which are gone.
-    const awaited = task.nodeId === "" ? routeCapability(task.serviceAnnotations?.labels) : "http-routes";
-    const enough = routeCapability(this.#service.spec?.annotations?.labels);
-    if (ROUTE_CAPABILITIES.indexOf(awaited) > ROUTE_CAPABILITIES.indexOf(enough)) return true;
+    // The scheduler follows the task's own labels, so it would go on avoiding Docker's nodes for a check that is gone.
+    const awaitsCheck = task.nodeId === "" && hasHostlessCheck(task.serviceAnnotations?.labels);
+    if (awaitsCheck && !hasHostlessCheck(this.#service.spec?.annotations?.labels)) return true;
     if (difference === "equal") return false;
     // Work that is done needs neither a node nor a registry.
     if (hasFinished(task)) return false;
@@ -113,7 +112,7 @@ export function sameTasks(a: Service, b: Service): boolean {
     isSameEndpoint(a.spec?.endpoint, b.spec?.endpoint) &&
     publishesAlike(a.spec, b.spec) &&
     isSameTarget(serviceRouting(a.spec)?.target, serviceRouting(b.spec)?.target) &&
-    routeCapability(a.spec?.annotations?.labels) === routeCapability(b.spec?.annotations?.labels) &&
+    hasHostlessCheck(a.spec?.annotations?.labels) === hasHostlessCheck(b.spec?.annotations?.labels) &&
     allowedIn(a.spec?.annotations) === allowedIn(b.spec?.annotations) &&
     a.spec?.mode?.$case === b.spec?.mode?.$case
   );

@@ -22,7 +22,6 @@ import {
   settingProblem,
 } from "./http-settings.js";
 import { type RedirectSite, redirectLoops } from "./redirects.js";
-import { isConditionKey } from "./route-conditions.js";
 import { markedPath, matchOf, type PathMatch } from "./route-paths.js";
 
 export { HTTP_LABEL_PREFIX, MAX_WEIGHT } from "./http-labels.js";
@@ -47,8 +46,8 @@ const PATH_SEGMENT = /^[A-Za-z0-9._~-]+$/;
 const OWN_KEYS = ["path", "path-match", "redirect", "redirect-status", "strip-prefix", "policy", "fallback-for"];
 /** The keys of a service that has no host, because it is only a fallback or only checked. */
 const HOSTLESS_KEYS = ["fallback-for", "check", "port", "protocol"];
-/** The keys that the release 87e7ad40 knows. */
-const FIRST_KEYS = ["host", "port", "path", "protocol", "weight", "certificate"];
+/** The keys of a route without rules. */
+const BASIC_KEYS = ["host", "port", "path", "protocol", "weight", "certificate"];
 
 type Labels = Readonly<Record<string, string>>;
 
@@ -271,39 +270,38 @@ function targetOf(routes: readonly HttpRoute[]): HttpTarget | undefined {
   return first && others.length > 0 ? { ...first, others: { routes: Object.fromEntries(others) } } : first;
 }
 
-/**
- * Returns whether the release 87e7ad40 cannot read the labels of routes. Its leader and its agents then route nothing
- * to the service.
- */
+/** Returns whether the labels ask for more than passing the requests for a host and a path to a port. */
 export function needsRouteRules(labels: Labels = {}): boolean {
   const routing = httpRoutingOf(labels);
   if (!routing || hasHostlessCheck(labels)) return false;
-  const isLater = (name: string) =>
-    name.startsWith(HTTP_LABEL_PREFIX) && !FIRST_KEYS.includes(name.slice(HTTP_LABEL_PREFIX.length));
+  const isRule = (name: string) =>
+    name.startsWith(HTTP_LABEL_PREFIX) && !BASIC_KEYS.includes(name.slice(HTTP_LABEL_PREFIX.length));
   const [{ certificate, hosts, target }] = routing.routes;
   return (
-    Object.keys(labels).some(isLater) ||
+    Object.keys(labels).some(isRule) ||
     target?.isTls === true ||
     (certificate.kind === "acme" && hosts.some(isWildcard))
   );
 }
 
-/** Returns the first label of a route that the release 0.3.0 cannot read. Its leader and its agents then route nothing to the service. */
+const CONDITION_KEY = /^(?:path-match|deny|listen|trusted-proxies-only|retry)$|^request-header\./;
+
+/** Returns the first label that says which requests a route takes, or how it passes them on. */
 export function conditionLabel(labels: Labels = {}): string | undefined {
-  return firstLabel(labels, isConditionKey);
+  return firstLabel(labels, (key) => CONDITION_KEY.test(key));
 }
 
-/** Returns the first label of a route that is about fallbacks, which the release 0.4.0 cannot read either. */
+/** Returns the first label of a route that is about fallbacks. */
 export function fallbackLabel(labels: Labels = {}): string | undefined {
   return firstLabel(labels, (key) => key === "fallback" || key === "fallback-for");
 }
 
-/** Returns the first label of a route check, which the release 0.5.0 cannot read either. */
+/** Returns the first label of a route check. */
 export function checkLabel(labels: Labels = {}): string | undefined {
   return hasHostlessCheck(labels) ? undefined : firstLabel(labels, (key) => key === "check");
 }
 
-/** Returns whether the labels name a check, or "none", but no host. The release 0.6.0 cannot read such labels. */
+/** Returns whether the labels name a check, or "none", but no host. */
 export function hasHostlessCheck(labels: Labels | undefined): boolean {
   return labels?.[HTTP_CHECK_LABEL] !== undefined && httpRoutingOf(labels)?.hosts.length === 0;
 }
@@ -314,27 +312,9 @@ export function httpUse(labels: Labels | undefined): string {
 }
 
 function firstLabel(labels: Labels, isKey: (key: string) => boolean): string | undefined {
-  const isLater = (label: string) =>
+  const hasKey = (label: string) =>
     label.startsWith(HTTP_LABEL_PREFIX) && isKey(label.slice(HTTP_LABEL_PREFIX.length).replace(/^routes\.[^.]*\./, ""));
-  return httpRoutingOf(labels) && Object.keys(labels).filter(isLater).sort()[0];
-}
-
-/** A node that has one of these has those before it too. */
-export const ROUTE_CAPABILITIES = [
-  "http-routes",
-  "route-rules",
-  "route-conditions",
-  "route-fallbacks",
-  "route-checks",
-  "hostless-checks",
-] as const;
-
-/** Returns what a node must be capable of to read the labels of a routed service. */
-export function routeCapability(labels: Labels | undefined): (typeof ROUTE_CAPABILITIES)[number] {
-  if (hasHostlessCheck(labels)) return "hostless-checks";
-  if (checkLabel(labels)) return "route-checks";
-  if (fallbackLabel(labels)) return "route-fallbacks";
-  return conditionLabel(labels) ? "route-conditions" : needsRouteRules(labels) ? "route-rules" : "http-routes";
+  return httpRoutingOf(labels) && Object.keys(labels).filter(hasKey).sort()[0];
 }
 
 /** Returns a warning for each label that newly says allow=none. */

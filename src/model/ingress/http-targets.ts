@@ -3,7 +3,7 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { HttpTarget } from "../../api/generated/tswarm/v1/ingress.js";
 import { nodeLocalDriver } from "../network/node-local-networks.js";
-import { httpRoutingOf, routeCapability } from "./http-routes.js";
+import { httpRoutingOf } from "./http-routes.js";
 
 /** Returns the target that a task's service had when the task was created. */
 export function askedTarget({ serviceAnnotations, jobIteration }: Task): HttpTarget | undefined {
@@ -58,9 +58,4 @@ export function withPorts(target: HttpTarget, isKept: (port: number) => boolean)
   if (others.length === 0) return first;
   const routes = Object.fromEntries(others.map(([name, other]) => [name, plain(other)]));
   return { ...(first ?? { port: 0, isH2c: false }), others: { routes } };
-}
-
-/** Returns what the node of a task with routes must support; undefined for other tasks. */
-export function routeCapabilityOf(task: Task): ReturnType<typeof routeCapability> | undefined {
-  return taskTarget(task) && routeCapability(task.serviceAnnotations?.labels);
 }

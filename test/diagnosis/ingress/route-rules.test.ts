@@ -6,7 +6,7 @@ import { describe } from "../../../src/diagnosis/explain/describe.js";
 import { findProblems } from "../../../src/diagnosis/find-problems.js";
 import { type ClusterObjects, snapshotOf } from "../../../src/operations/snapshot/cluster-snapshot.js";
 import { NOW_MS, problemLine } from "../sample-cluster.js";
-import { H1, routed, SHOP, serving } from "../sample-ingress.js";
+import { routed, SHOP, serving } from "../sample-ingress.js";
 
 const WEB = routed("web", { "routes.admin.path": "/admin", "routes.admin.port": "9000" });
 const NAS = routed(

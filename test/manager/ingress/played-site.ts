@@ -64,7 +64,7 @@ export class PlayedSite {
   monitorEvery = 0;
   problems: readonly WordedProblem[] = [];
   sent: AlertState = { alerts: [], changes: new Map() };
-  readonly #proxy = new PlayedProxy(false);
+  readonly #proxy = new PlayedProxy();
   readonly #feed: ProxyFeed;
   #seconds = 0;
   #visits = 0;

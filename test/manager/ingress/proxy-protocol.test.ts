@@ -1,20 +1,17 @@
-/** Tests that no manager or proxy of an earlier release ignores the senders of the PROXY protocol unnoticed. */
+/** Tests that none of Docker's managers can come to ignore the senders of the PROXY protocol. */
 import test from "ava";
 import { Node } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeRole } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { checkAgainstCluster } from "../../../src/manager/features/ingress/settings-checks.js";
-import { FEATURES as CAPABILITIES, FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
-import { enabled, proxyWorld, putSettings } from "./proxy-world.js";
+import { enabled, proxyWorld } from "./proxy-world.js";
 
-const labels = { [FEATURES_LABEL]: CAPABILITIES.filter((name) => name !== "proxy-protocol").join() };
-const OLDER = Node.fromPartial({ id: "m2", description: { hostname: "m2", engine: { labels } } });
+const DOCKER = Node.fromPartial({ id: "m2", description: { hostname: "m2", engine: { engineVersion: "28.5.2" } } });
 const SETTINGS = enabled({ proxyProtocol: { senders: ["192.0.2.1"] } });
 
-test("the senders are refused while an older manager could lead", async (t) => {
+test("the senders are refused while a Docker manager could lead", async (t) => {
   const { store } = await proxyWorld();
-  await store.update((tx) => tx.create("node", { ...OLDER, role: NodeRole.MANAGER }));
+  await store.update((tx) => tx.create("node", { ...DOCKER, role: NodeRole.MANAGER }));
   t.throws(() => store.view((read) => checkAgainstCluster(read, SETTINGS, "n1")), {
-    message: /^the PROXY protocol needs .* upgrade m2 first$/,
+    message: /^the PROXY protocol needs .* on m2 first$/,
   });
 });
-

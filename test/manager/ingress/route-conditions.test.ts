@@ -1,17 +1,13 @@
-/** Tests that no manager, proxy or agent of 0.3.0 can ignore the keys of routes that it does not know. */
+/** Tests that none of Docker's managers can come to ignore the conditions of routes. */
 import test from "ava";
 import { Node } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeRole } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { checkUnderDocker, dockerLimitsOf } from "../../../src/manager/docker-guards/feature-use.js";
 import { setPolicy } from "../../../src/manager/features/ingress/policies.js";
 import { FEATURES } from "../../../src/manager/features.js";
-import { FEATURES as CAPABILITIES, FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
 import { enabled, proxyWorld, putSettings, routedService } from "./proxy-world.js";
 
 type Values = Readonly<Record<string, string>>;
-
-const labels = { [FEATURES_LABEL]: CAPABILITIES.filter((name) => name !== "route-conditions").join() };
-const OLDER = Node.fromPartial({ id: "m2", description: { hostname: "m2", engine: { labels } } });
 
 function routed(values: Values) {
   const pairs = Object.entries({ host: "a.test", ...values }).map(([key, text]) => [`tswarm.http.${key}`, text]);

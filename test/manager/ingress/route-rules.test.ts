@@ -12,7 +12,6 @@ import { routeWarnings } from "../../../src/manager/features/ingress/route-warni
 import { ingressSettings, SETTINGS, storeSettings } from "../../../src/manager/features/ingress/settings.js";
 import { checkAgainstCluster } from "../../../src/manager/features/ingress/settings-checks.js";
 import { FEATURES } from "../../../src/manager/features.js";
-import { FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
 import { STACK_LABEL, VERSION_LABEL } from "../../../src/model/labels/stack-labels.js";
 import { serviceWrite } from "../service-write.js";
 import { EDGE, enabled, proxyWorld, putSettings, routedService } from "./proxy-world.js";
@@ -21,7 +20,6 @@ type Values = Readonly<Record<string, string>>;
 
 const USERS = "anna:{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g=\n";
 const LOGIN = "http://login:8000/verify";
-const OLDER = { labels: { [FEATURES_LABEL]: "http-routes" }, plugins: [], engineVersion: "" };
 
 function routed(id: string, values: Values = {}, stack?: string): Service {
   const labels = Object.entries(values).map(([key, text]) => [`tswarm.http.${key}`, text]);

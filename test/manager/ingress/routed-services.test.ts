@@ -23,8 +23,6 @@ import { FEATURES } from "../../../src/manager/features.js";
 import { serviceRows } from "../../../src/manager/link/service-rows.js";
 import { ActionApplier } from "../../../src/manager/orchestrator/action-applier.js";
 import { taskTarget } from "../../../src/model/ingress/http-targets.js";
-import { FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
-import { OLDER_AGENT } from "../../load-balancer-labels.js";
 import { refusedAs } from "../control/refused-as.js";
 import { seededBytes } from "../manual-clock.js";
 import { type PartialServiceSpec, processService, TestCluster } from "../test-cluster.js";
@@ -230,32 +228,18 @@ test("tasks are replaced only for a port that they lack, and stay off the ingres
   await cluster.until("a task speaks HTTPS", () => cluster.running(id).some((one) => taskTarget(one)?.isTls));
 });
 
-test("a task with rules waits for a node that knows them", async (t) => {
+test("a task that avoids Docker's nodes for its check is replaced when the check goes", async (t) => {
   const cluster = await TestCluster.start(t, 0);
-  const description = {
-    hostname: "old",
-    engine: {
-      labels: { ...OLDER_AGENT, [FEATURES_LABEL]: "http-routes" },
-      plugins: [
-        { type: "Network", name: "overlay" },
-        { type: "Runtime", name: "process" },
-      ],
-    },
-  };
+  const description = { hostname: "docker", engine: { engineVersion: "28.5.2" } };
   const node = Node.fromPartial({ id: "n1", description, spec: {}, status: { state: NodeState.READY } });
   await cluster.manager.store.update((tx) => tx.create("node", node));
-  const { id } = await cluster.createService(routed("web", { allow: "10.0.0.0/8" }, {}, 1));
-  await cluster.until("the task says why it waits", () =>
-    /route-rules; upgrade/.test(cluster.tasks(id)[0]?.status?.err ?? ""),
-  );
-  t.deepEqual(
-    cluster.tasks(id).map(({ nodeId }) => nodeId),
-    [""],
-  );
-  await relabel(cluster, id, {});
-  await cluster.until("a task without rules gets the node", () =>
-    cluster.tasks(id).some(({ nodeId }) => nodeId === "n1"),
-  );
+  const annotations = { name: "web", labels: { "tswarm.http.check": "/", "tswarm.http.port": "80" } };
+  const { id } = await cluster.createService(processService("web", 1, { annotations }));
+  await cluster.until("the task says why it waits", () => Boolean(cluster.tasks(id)[0]?.status?.err));
+  const [waiting] = cluster.tasks(id);
+  await relabel(cluster, id, undefined);
+  await cluster.until("another task takes its place", () => cluster.tasks(id).some((one) => one.id !== waiting!.id));
+  t.is(waiting!.nodeId, "");
 });
 
 test("routes that an earlier release has stored replace no task, until they get another port", async (t) => {
@@ -280,7 +264,7 @@ test("a routed task waits for an address of the ingress network, and for a node 
   const cluster = await TestCluster.start(t, 0);
   await cluster.call(ControlService.removeNetwork, { networkId: ingressId(cluster), name: "" });
   await cluster.createNetwork("ingress", { ingress: true, ipam: { configs: [{ subnet: "10.9.0.0/29" }] } });
-  const nodes = [{ engine: { labels: OLDER_AGENT } }, { engine: { engineVersion: "28.5.2" } }];
+  const nodes = [{ engine: { engineVersion: "28.5.2" } }];
   await cluster.manager.store.update((tx) => {
     for (const [at, description] of nodes.entries()) {
       tx.create("node", Node.fromPartial({ id: `n${at}`, description, spec: {}, status: { state: NodeState.READY } }));

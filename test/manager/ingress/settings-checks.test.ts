@@ -14,7 +14,6 @@ import { checkProxyPorts } from "../../../src/manager/features/ingress/proxy-por
 import { proxyStatuses } from "../../../src/manager/features/ingress/proxy-status.js";
 import { checkAgainstCluster, checkedSettings } from "../../../src/manager/features/ingress/settings-checks.js";
 import { FEATURES } from "../../../src/manager/features.js";
-import { FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
 import { selfSignedCertificate } from "../../../src/security/pki/self-signed.js";
 import type { Store } from "../../../src/store/store.js";
 import type { Transaction } from "../../../src/store/transaction.js";
@@ -116,16 +115,6 @@ function withEngine(engineVersion: string, role: NodeRole): Setup {
     }));
 }
 
-const withoutRouteRules: Setup = (tx) =>
-  change(tx, "node", "n3", (node) => ({
-    ...node,
-    role: NodeRole.MANAGER,
-    description: {
-      ...node.description!,
-      engine: { engineVersion: "", labels: { [FEATURES_LABEL]: "http-routes" }, plugins: [] },
-    },
-  }));
-
 const MESH = publishing(443, PublishMode.INGRESS);
 const HOST = publishing(80, PublishMode.HOST);
 const ON_EDGE = enabled({ constraints: [EDGE] });
@@ -139,14 +128,13 @@ const CHANGES: readonly (readonly [string, readonly Setup[], IngressSettings, Re
   ["a host port of a task that has ended", [traefik(HOST, "n1", TaskState.SHUTDOWN)], ON_EDGE],
   ["a host port on a newly chosen node", [on, traefik(HOST, "n3")], enabled(), /in host mode on h3/],
   ["a clash that exists already", [on, traefik(HOST)], { ...ON_EDGE, skipsUrlTest: true }],
-  ["an older manager", [withEngine("0.1.0", NodeRole.MANAGER)], ON_EDGE, /all managers; upgrade h3 first/],
   ["a manager of Docker", [withEngine("28.5.2", NodeRole.MANAGER)], ON_EDGE, /"tsctl migrate host" on h3/],
-  ["an older worker", [withEngine("0.1.0", NodeRole.WORKER)], enabled()],
+  ["a worker of Docker", [withEngine("28.5.2", NodeRole.WORKER)], enabled()],
   [
     "DNS-01 and a manager that would drop it",
-    [on, withoutRouteRules],
+    [on, withEngine("28.5.2", NodeRole.MANAGER)],
     enabled(dns()),
-    /^DNS-01 needs .* upgrade h3 first/,
+    /^DNS-01 needs .* on h3 first/,
   ],
   ["no ingress network", [(tx) => tx.remove("network", "in")], ON_EDGE, /needs the ingress network/],
   [
@@ -195,7 +183,7 @@ test("a clash that came about all the same is the problem of the nodes that it c
   const progress = { isCurrent: true, owesSinceMs: undefined, problem: "", version: "" };
   const problems = async (spec: ServiceSpec) =>
     (await storeWith(on, traefik(spec)))
-      .view((read) => proxyStatuses(read, () => progress, 0, []))
+      .view((read) => proxyStatuses(read, () => progress, 0))
       .map(({ isCurrent, problem }) => isCurrent || problem.split(",")[0]);
   t.deepEqual(await problems(HOST), ["service traefik publishes port 80 in host mode", true]);
   t.deepEqual(await problems(MESH), many(2, "service traefik publishes port 443 in the routing mesh"));

@@ -5,8 +5,8 @@ import { Mount_Type as MountType } from "../../../src/api/generated/docker/swarm
 import { PINS } from "../../../src/manager/features/storage/volumes/records.js";
 import { FEATURES } from "../../../src/manager/features.js";
 import { hasPlugins, neededPlugins } from "../../../src/manager/scheduler/plugins.js";
-import { FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
 import { PIN_LABEL } from "../../../src/model/volumes/volume-directories.js";
+import { AGENT_LABELS } from "../../agent-labels.js";
 import { on, specOf, VolumeWorld } from "./volume-world.js";
 
 const NAME = "hostdir--srv--db";
@@ -59,17 +59,12 @@ test("the label is refused for a task on one of Docker's nodes, or on another co
   });
 });
 
-test("a task with the label is placed neither on an older agent nor on Docker", (t) => {
+test("a task with the label is not placed on Docker", (t) => {
   const needed = neededPlugins(Task.fromPartial({ serviceAnnotations: { labels: PINNED.labels } }), FEATURES);
-  const agent = { "tswarm.load-balancer": "nftables" };
-  const engines = [
-    { labels: { ...agent, [FEATURES_LABEL]: "pinned-directories" } },
-    { labels: agent },
-    { engineVersion: "28.5.2" },
-  ];
+  const engines = [{ labels: AGENT_LABELS }, { engineVersion: "28.5.2" }];
   t.deepEqual(
     engines.map((engine) => hasPlugins(needed, Node.fromPartial({ description: { engine } }))),
-    [true, false, false],
+    [true, false],
   );
 });
 

@@ -1,6 +1,5 @@
 /** A leader's loops over a store in memory, with nodes that have volumes and do at once what they are told. A volume's data is a list of rows. */
 
-import { deepStrictEqual } from "node:assert";
 import { status } from "@grpc/grpc-js";
 import type { ExecutionContext } from "ava";
 import { Node, Service, type Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
@@ -42,7 +41,6 @@ import { Scheduler } from "../../../src/manager/scheduler/scheduler.js";
 import { hasEnded, isWanted, stateOf, statusAt } from "../../../src/manager/task-rules/task-life.js";
 import { EXISTING_VOLUMES_LABEL } from "../../../src/model/labels/task-label.js";
 import { NETWORK_OF_LABEL, ownerTaskId } from "../../../src/model/sidecars.js";
-import { foreseenWaits } from "../../../src/model/status/sentence-facts.js";
 import { volumeUses } from "../../../src/model/volumes/volume-use.js";
 import { StatusError } from "../../../src/rpc/status-error.js";
 import type { CallerIdentity } from "../../../src/security/identity.js";
@@ -182,10 +180,6 @@ export class VolumeWorld {
   /** Returns the warnings about a specification. @throws StatusError for one that would be refused */
   async check(serviceId: string, spec: ServiceSpec): Promise<readonly string[]> {
     const answer = await checkService(writeContext(this.store, "a"), { serviceId, spec }, this.volumes.surveyor);
-    // An older client, which has only the sentences, must find the same waits.
-    const kinds = (waits: typeof answer.waits) =>
-      foreseenWaits({ ...answer, waits }).map((one) => [one.kind, one.service]);
-    deepStrictEqual(kinds(undefined), kinds(answer.waits));
     return answer.warnings;
   }
 

@@ -180,12 +180,12 @@ test("a named route inherits all but the path, and brings its own port to the ta
   ]);
 });
 
-test("labels need a later release unless they are those of the first", (t) => {
+test("labels need rules unless they only pass requests on", (t) => {
   t.false(
     needsRouteRules(labels({ host: "*.a.com", certificate: "private", protocol: "h2c", weight: "1", path: "/a" })),
   );
-  const later = [{ compress: "true" }, { protocol: "https" }, { host: "*.a.com" }, { "routes.a.path": "/a" }];
-  for (const values of later) t.true(needsRouteRules(labels(values)), JSON.stringify(values));
+  const ruled = [{ compress: "true" }, { protocol: "https" }, { host: "*.a.com" }, { "routes.a.path": "/a" }];
+  for (const values of ruled) t.true(needsRouteRules(labels(values)), JSON.stringify(values));
 });
 
 test("only the labels of routes count as their change", (t) => {

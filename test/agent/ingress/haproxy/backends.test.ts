@@ -1,5 +1,5 @@
 /** The backends of routes with rules or ports of their own, in a real HAProxy: their servers, their reloads, and how they fail. */
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, writeFileSync } from "node:fs";
 import { Agent, type ServerResponse } from "node:http";
 import { Agent as TlsAgent } from "node:https";
 import test from "ava";

@@ -9,7 +9,6 @@ import { timestampMs, timestampOf } from "../../../../api/time.js";
 import { migrateCommand } from "../../../../model/backups/lost-schema-migrations.js";
 import { isDockerNode } from "../../../../model/labels/node-labels.js";
 import { isDown } from "../../../../model/nodes/node-state.js";
-import { directoryOf } from "../../../../model/volumes/volume-directories.js";
 import { BEFORE_RESTORE } from "../../../../model/volumes/volume-needs.js";
 import { type VolumeDefinition, volumeKind } from "../../../../model/volumes/volume-use.js";
 import { failedPrecondition, notFound, resourceExhausted } from "../../../../rpc/status-error.js";

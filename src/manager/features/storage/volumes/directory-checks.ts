@@ -1,7 +1,7 @@
 /** Validates the label that makes bind mounts pinned volumes, and warns of its effects. Only changes are refused. */
-import type { Node, Service } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Service } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../../../api/generated/docker/swarmkit/v1/specs.js";
-import { Mount_Type as MountType, NodeRole } from "../../../../api/generated/docker/swarmkit/v1/types.js";
+import { Mount_Type as MountType } from "../../../../api/generated/docker/swarmkit/v1/types.js";
 import { PRE_START_OF_LABEL } from "../../../../model/hooks/pre-start.js";
 import { isDockerNode } from "../../../../model/labels/node-labels.js";
 import { deniesHostAccess } from "../../../../model/privileges/host-access.js";
