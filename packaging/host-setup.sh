@@ -40,6 +40,20 @@ prepare() {
   set_up_engine
 }
 
+# COMPAT(0.7.0): its daemons do not know levels, and an installed tswarm cannot stop rpm or another archive's install.sh. These
+# drop-ins belong to no package, so they outlast a downgrade, and keep 0.7.0 from starting in a cluster whose level has risen.
+guards='/usr/lib/systemd/system/tswarmd.service.d /usr/lib/systemd/system/tswarm-manager.service.d'
+guard_level() {
+  for folder in $guards; do
+    mkdir -p "$folder"
+    cat >"$folder/level.conf" <<END
+# Written by tswarm's host-setup.
+[Service]
+ExecStartPre=+/bin/sh -c '[ ! -e /var/lib/swarmd/cluster-level ] || grep -qsv "^0[.][0-7][.]" $home/build/package/version.txt || { echo "the installed tswarm is too old for the level of this cluster: install tswarm 0.8.0 or later again" >&2; exit 1; }'
+END
+  done
+}
+
 forget() {
   rm -f "$home"/build/bundles/*.code
   "$home/bin/node" "$home/build/src/daemon/remove.js" /var/lib/swarmd ||
@@ -54,6 +68,7 @@ engine) set_up_engine ;;
 forget) forget ;;
 start | restart)
   prepare
+  guard_level
   if [ ! -d /run/systemd/system ]; then
     echo "tswarm: systemd is not running: start tswarmd manually as root" >&2
   elif [ "$1" = start ]; then
@@ -71,6 +86,10 @@ clear)
     systemctl --quiet disable --now $units || :
     systemctl stop tswarm-manager.service tswarm-shutdown.service tswarm.slice || :
   fi
+  for folder in $guards; do
+    rm -f "$folder/level.conf"
+    rmdir "$folder" 2>/dev/null || :
+  done
   forget
   ;;
 *)

@@ -10,7 +10,9 @@ triggered)
   $host_setup engine
   exit 0
   ;;
-configure | abort-upgrade | abort-deconfigure | abort-remove) ;;
+# An upgrade that was aborted has stopped nothing, and a restart would lock a manager with autolock.
+abort-upgrade) exit 0 ;;
+configure | abort-deconfigure | abort-remove) ;;
 *) exit 0 ;;
 esac
 

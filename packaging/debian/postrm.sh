@@ -1,6 +1,14 @@
 #!/bin/sh
 set -e
 
+# @CHECK_LEVEL@
+
+# COMPAT(0.7.0): the refusal of prerm again, which dpkg does not run after an interrupted installation. dpkg then restores the files.
+if [ "$1" = upgrade ] && ! check_level "$2"; then
+  rm -f "${DPKG_ADMINDIR:-/var/lib/dpkg}/tmp.ci/postrm"
+  exit 1
+fi
+
 if [ -d /run/systemd/system ]; then
   systemctl --system daemon-reload >/dev/null || :
 fi

@@ -3,6 +3,14 @@
 # that can do that are still there; what the node is in its cluster stays in /var/lib/swarmd until the package is purged.
 set -e
 
+# @CHECK_LEVEL@
+
+if [ "$1" = upgrade ] && ! check_level "$2"; then
+  # COMPAT(0.7.0): dpkg would now try the prerm of the other package, and go on, because that of 0.7.0 accepts everything. Without
+  # that script, which is only a temporary copy, dpkg gives up and keeps this package.
+  rm -f "${DPKG_ADMINDIR:-/var/lib/dpkg}/tmp.ci/prerm"
+  exit 1
+fi
 [ "$1" = remove ] || exit 0
 
 if [ -d /run/systemd/system ]; then

@@ -40,6 +40,9 @@ case "$1" in
 *) fail "unknown option \"$1\"; usage: install.sh [--remove]" ;;
 esac
 
+# @CHECK_LEVEL@
+
+check_level @VERSION@
 cd "$(dirname "$0")/root"
 ./usr/lib/tswarm/bin/node --version >/dev/null || fail "this archive is for another architecture or needs a newer glibc"
 step=start

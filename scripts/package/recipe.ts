@@ -46,7 +46,9 @@ export function currentBuild(): Build {
     texts[own] = launcher(program);
     links[path] = `../${own.slice("usr/".length)}`;
   }
-  const templates = [...filesIn("packaging/debian").map((file) => `debian/${file}`), "others/install.sh"];
+  const templates = ["debian", "others"].flatMap((folder) =>
+    filesIn(`packaging/${folder}`).map((file) => `${folder}/${file}`),
+  );
   return readBuild({
     release: version,
     epochSeconds: sourceDate(),

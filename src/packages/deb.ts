@@ -4,6 +4,7 @@ import { padding } from "../tar/format.js";
 import { type Compression, gzip, xz } from "./compress.js";
 import { compressed, type Entry, fileEntry, isFile, MODES, type PackageFacts } from "./layout.js";
 import type { Recipe } from "./recipe.js";
+import { completeScript } from "./scripts.js";
 import { writeTar } from "./tar.js";
 
 export const DEB_MAGIC = "!<arch>\n";
@@ -67,7 +68,9 @@ function controlFiles(entries: readonly Entry[], facts: PackageFacts, templates:
     fileEntry("conffiles", settings.join("")),
     fileEntry("control", controlText(templates["debian/control.txt"]!, facts, sizeKib)),
     fileEntry("md5sums", sums.join("")),
-    ...SCRIPTS.map((name) => fileEntry(name.replace(".sh", ""), templates[`debian/${name}`]!, MODES.program)),
+    ...SCRIPTS.map((name) =>
+      fileEntry(name.replace(".sh", ""), completeScript(templates[`debian/${name}`]!, facts, templates), MODES.program),
+    ),
     fileEntry("triggers", templates["debian/triggers.txt"]!),
   ];
 }

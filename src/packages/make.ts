@@ -5,6 +5,7 @@ import type { Dependencies } from "./dependencies.js";
 import { fileEntry, layOut, MODES, withFolders } from "./layout.js";
 import type { Build } from "./recipe.js";
 import { writeRpm } from "./rpm.js";
+import { completeScript } from "./scripts.js";
 import { writeTar } from "./tar.js";
 import { type PackageKind, packageName } from "./version.js";
 
@@ -21,11 +22,11 @@ export function makePackage(build: Build, dependencies: Dependencies, options: P
   const facts = { version: `${build.version}-${revision}`, architecture, epochSeconds, maintainer, homepage };
   const entries = layOut(build, dependencies, facts, format);
   if (format === "deb") return writeDeb(entries, facts, templates, compression, signal);
-  if (format === "rpm") return writeRpm(entries, facts, compression, signal);
+  if (format === "rpm") return writeRpm(entries, facts, templates, compression, signal);
   const top = packageName(options, build.version, revision).replace(/\.tar\.gz$/, "");
   const files = [
     fileEntry("VERSION", `${build.version}\n`),
-    fileEntry("install.sh", templates["others/install.sh"]!, MODES.program),
+    fileEntry("install.sh", completeScript(templates["others/install.sh"]!, facts, templates), MODES.program),
     ...entries.filter(({ mode }) => mode !== MODES.folder).map((entry) => ({ ...entry, path: `root/${entry.path}` })),
   ].map((entry) => ({ ...entry, path: `${top}/${entry.path}` }));
   return gzip(writeTar(withFolders(files), epochSeconds), compression, signal);

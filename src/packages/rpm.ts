@@ -4,7 +4,9 @@ import { padding } from "../tar/format.js";
 import { sha256 } from "./checksums.js";
 import { type Compression, gzip } from "./compress.js";
 import { DOCUMENTS, type Entry, fileEntry, isFile, MODES, type PackageFacts } from "./layout.js";
+import type { Recipe } from "./recipe.js";
 import { type Tag, writeHeader } from "./rpm-header.js";
+import { CHECK_LEVEL, completeScript } from "./scripts.js";
 import { type Architecture, HOME, MACHINES } from "./version.js";
 
 export const RPM_MAGIC = "\xed\xab\xee\xdb";
@@ -41,8 +43,9 @@ VXLAN, and answers published ports on every node.
 tswarmd is the node daemon and tsctl is the command-line client.`;
 
 const SETUP = `/${HOME}/bin/host-setup`;
-/** What runs after an installation, before a removal and after it. $1 is the number of versions that will be installed. */
+/** What runs before and after an installation, and before and after a removal. $1 is the number of versions that will be installed. */
 const SCRIPTS = [
+  [1023, 1085, `${CHECK_LEVEL}check_level @VERSION@`],
   [1024, 1086, `if [ "$1" = 1 ]; then ${SETUP} start; else ${SETUP} restart; fi`],
   [1025, 1087, `if [ "$1" = 0 ]; then ${SETUP} clear; fi`],
   [1026, 1088, "[ ! -d /run/systemd/system ] || systemctl daemon-reload"],
@@ -51,6 +54,7 @@ const SCRIPTS = [
 export async function writeRpm(
   all: readonly Entry[],
   facts: PackageFacts,
+  templates: Recipe["templates"],
   compression: Compression,
   signal?: AbortSignal,
 ): Promise<Buffer> {
@@ -60,7 +64,7 @@ export async function writeRpm(
   const archive = writeCpio(entries, facts.epochSeconds);
   const payload = await gzip(archive, compression, signal);
   const header = writeHeader(63, [
-    ...packageTags(facts),
+    ...packageTags(facts, templates),
     ...fileTags(entries, facts.epochSeconds),
     [1124, "string", ["cpio"]],
     [1125, "string", ["gzip"]],
@@ -79,7 +83,7 @@ export async function writeRpm(
   return Buffer.concat([lead, signature, padding(signature.length, 8), header, payload]);
 }
 
-function packageTags(facts: PackageFacts): Tag[] {
+function packageTags(facts: PackageFacts, templates: Recipe["templates"]): Tag[] {
   const [version = "", revision = ""] = facts.version.split("-");
   const relations = (names: number, flags: number, versions: number, all: readonly Relation[]): Tag[] => [
     [names, "strings", all.map((one) => one[0])],
@@ -103,7 +107,7 @@ function packageTags(facts: PackageFacts): Tag[] {
     [RPM_TAGS.architecture, "string", [MACHINES[facts.architecture as Architecture]]],
     [1044, "string", [`tswarm-${facts.version}.src.rpm`]], // without this, rpm takes it for a source package
     ...SCRIPTS.flatMap(([script, interpreter, text]): Tag[] => [
-      [script, "string", [text]],
+      [script, "string", [completeScript(text, facts, templates)]],
       [interpreter, "string", ["/bin/sh"]],
     ]),
     ...relations(1047, 1112, 1113, [["tswarm", RELATIONS.equal, facts.version]]),

@@ -29,6 +29,10 @@ Errors were encountered while processing:
 E: Sub-process /usr/bin/dpkg returned an error code (1)`,
     "dpkg: error processing archive /tmp/0-runc.deb (--unpack): trying to overwrite '/usr/bin/runc', which is also in package other 1.0",
   ],
+  "the installed package refuses a downgrade": [
+    "tswarm: cannot install 0.7.0, because of the level.\n  The way back.\ndpkg: error processing archive tswarm.deb (--unpack):",
+    "tswarm: cannot install 0.7.0, because of the level. The way back.",
+  ],
   "dnf lacks a dependency": [
     "Error: \n Problem: conflicting requests\n  - nothing provides libx needed by haproxy\n(try to add '--skip-broken')",
     "Error: Problem: conflicting requests - nothing provides libx needed by haproxy",

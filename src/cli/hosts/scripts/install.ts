@@ -42,7 +42,7 @@ unlock() {
  * those before its own last words.
  */
 export const FIRST_ERROR = `text != "" && (!/^ / || ++lines > 3) { exit }
-text != "" || /^(E: |Error|Problem|No match for|dpkg: (error|dependency)|install.sh: )/ { $1 = $1; text = text " " $0 }
+text != "" || /^(E: |Error|Problem|No match for|dpkg: (error|dependency)|install.sh: |tswarm: cannot install )/ { $1 = $1; text = text " " $0 }
 /^The following packages have unmet dependencies/ { text = " unmet dependencies:" }
 /^The following packages will be REMOVED/ { text = " apt would have to remove" }
 END { print substr(text, 2) }`;
