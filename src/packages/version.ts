@@ -1,6 +1,6 @@
 /**
- * Names and compares what packages differ in. A version is a release, such as "0.3.0", and since that release also a build: after a plus sign come the
- * time of its commit and a digest of its files, as in "0.3.0+20261228082648.1a2b3c4d5e6f". Pure.
+ * Names and compares what packages differ in. A version is a release, such as "0.8.0", or one of its builds: after a plus sign come the time of its
+ * commit and a digest of its files, as in "0.8.0+20261228082648.1a2b3c4d5e6f". Pure.
  */
 
 /** The architectures, by Debian's names. */
@@ -24,7 +24,7 @@ export const CPUS: Readonly<Record<Architecture, string>> = { amd64: "x64", arm6
 /** The folder of an installed package's programs, without the leading slash. */
 export const HOME = "usr/lib/tswarm";
 
-/** Prints the version of the files that are installed on a host, or nothing. Releases before 0.3.0 have no file for it. */
+/** Prints the version of the files that are installed on a host, or nothing. An installation from before 0.3.0 has no file for it. */
 export const INSTALLED_VERSION_SCRIPT = `cat /${HOME}/build/package/version.txt 2>/dev/null || timeout -s KILL 60 /${HOME}/bin/tswarmd --version 2>/dev/null || :`;
 
 /** @param name as dpkg, `uname -m` or Node has it @returns undefined where tswarm has no package */
@@ -47,6 +47,22 @@ export function compareVersions(a: string, b: string): number {
   const [first = "", second = ""] = [a, b].map((version) => version.split("+")[1]);
   if (byRelease !== 0 || first.split(".")[1] === second.split(".")[1]) return byRelease;
   return first < second ? -1 : 1;
+}
+
+/**
+ * Returns the releases that lie between two versions, in the order from the first to the second. Each minor version is a release. Between two major
+ * versions, only the first release of the later one is known.
+ */
+export function releasesBetween(from: string, to: string): string[] {
+  if (compareVersions(from, to) > 0) return releasesBetween(to, from).reverse();
+  const [[fromMajor, fromMinor], [major, minor]] = [numbersOf(from), numbersOf(to)];
+  const first = fromMajor === major ? fromMinor + 1 : 0;
+  return Array.from({ length: minor - first }, (_, at) => `${major}.${first + at}.0`);
+}
+
+function numbersOf(version: string): readonly [major: number, minor: number] {
+  const [major = 0, minor = 0] = version.split(".").map((part) => Number.parseInt(part, 10));
+  return [major, minor];
 }
 
 /** Returns the name of a package's file. It leaves out the build, so that people can type it. */

@@ -3,11 +3,13 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
+import { packageVersion } from "../../src/host/installation.js";
+import { PREVIOUS_RELEASE } from "../../src/model/nodes/levels.js";
 import { sha256 } from "../../src/packages/checksums.js";
 import { COMPRESSIONS, gzip } from "../../src/packages/compress.js";
 import { fileEntry, MODES } from "../../src/packages/layout.js";
 import { writeTar } from "../../src/packages/tar.js";
-import { compareVersions, INSTALLED_VERSION_SCRIPT, versionOf } from "../../src/packages/version.js";
+import { compareVersions, INSTALLED_VERSION_SCRIPT, releasesBetween, versionOf } from "../../src/packages/version.js";
 import { seededContent } from "../chance.js";
 import { temporaryDirectory } from "../temporary-directory.js";
 import { LONG_PATH, smallPackage, VERSION } from "./small-package.js";
@@ -73,6 +75,18 @@ test("tsctl and dpkg put versions in the same order", (t) => {
     t.true(compareVersions(earlier, later) < 0 && compareVersions(later, earlier) > 0, later);
     t.is(spawnSync("dpkg", ["--compare-versions", `${earlier}-9`, "lt", `${later}-1`]).status, 0, later);
   }
+});
+
+test("the releases between two versions", (t) => {
+  const rows: readonly (readonly [from: string, to: string, between: string])[] = [
+    ["0.8.0", "0.8.3", ""],
+    ["0.7.2", "0.8.0+20270101000000.aa", ""],
+    ["0.8.0", "0.11.0", "0.9.0 0.10.0"],
+    ["0.11.0", "0.8.0", "0.10.0 0.9.0"],
+    ["0.9.0", "1.1.0", "1.0.0"],
+    [PREVIOUS_RELEASE, packageVersion(), ""],
+  ];
+  for (const [from, to, between] of rows) t.is(releasesBetween(from, to).join(" "), between, `${from} to ${to}`);
 });
 
 test("builds are the same when their files are, whatever their times", (t) => {

@@ -2,18 +2,10 @@
 import { about, type Finding, say } from "../../model/findings/finding.js";
 import type { FindingJson, Traffic } from "../doctor/json.js";
 
-/** COMPAT(0.6.0): older hosts send only the name of a check. */
-const OLDER_NAMES: readonly (readonly [RegExp, Traffic])[] = [
-  [/^(IPv6 )?(to|from) tasks$/, "tasks"],
-  [/^(tunnels|IPsec|WireGuard|manager|gossip \d+\/(tcp|udp))$/, "nodes"],
-  [/^HTTPS? \d+\/tcp$/, "proxy"],
-  [/^published port \d+\/(tcp|udp)$/, "port"],
-];
-
 /** @param hasOtherNodes false for a cluster of one host, which needs only the paths of its tasks and of its proxy */
 export function blockedPaths(host: string, checks: readonly FindingJson[], hasOtherNodes: boolean): Finding[] {
   const blocked = (...kinds: readonly Traffic[]): readonly FindingJson[] =>
-    checks.filter((check) => check.state === "warn" && kinds.some((kind) => kind === trafficOf(check)));
+    checks.filter((check) => check.state === "warn" && kinds.some((kind) => kind === check.traffic));
   const paths = hasOtherNodes ? blocked("tasks", "nodes", "proxy") : blocked("tasks", "proxy");
   // The remedy for a published port is advice in words, so it is not among the commands.
   const ports = hasOtherNodes ? blocked("port") : [];
@@ -28,8 +20,4 @@ export function blockedPaths(host: string, checks: readonly FindingJson[], hasOt
     ),
     ...ports.map(({ name, reason, remedy }) => warning("closed-port", say`${name} is ${reason}`, remedy)),
   ];
-}
-
-function trafficOf({ traffic, name }: FindingJson): Traffic | undefined {
-  return traffic ?? OLDER_NAMES.find(([pattern]) => pattern.test(name))?.[1];
 }

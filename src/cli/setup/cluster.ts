@@ -7,7 +7,7 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { encryptionDefaultOf } from "../../model/encryption/default-encryption.js";
 import { canEncrypt } from "../../model/encryption/node-encryption.js";
-import { dataPathAddress } from "../../model/labels/node-labels.js";
+import { dataPathAddress, isDockerNode } from "../../model/labels/node-labels.js";
 import { driverChoiceOf } from "../../model/network/load-balancing.js";
 import type { Connection } from "../../operations/connection.js";
 import { getIngress } from "../../operations/ingress/status.js";
@@ -30,6 +30,7 @@ export async function readCluster(connection: Connection, askedId: string): Prom
     isReady: node.status?.state === NodeState.READY,
     hasWireguard: canEncrypt(node, ["wireguard"]),
     release: node.description?.engine?.engineVersion ?? "",
+    isDocker: isDockerNode(node.description),
   }));
   const settings = ingress?.settings;
   return {

@@ -91,7 +91,7 @@ export function allPairs<T>(all: readonly T[]): readonly (readonly [T, T])[] {
 export function lackOf(kind: Encryption, nodes: readonly Node[]): string | undefined {
   const unable = nodes.filter((node) => !canEncrypt(node, [kind]));
   if (unable.length === 0) return undefined;
-  const reason = encryptionProblemOf(kind, unable[0]!.description) ?? "tswarm is too old there";
+  const reason = encryptionProblemOf(kind, unable[0]!.description) ?? "tswarmd gives no reason";
   return `is not available on ${nameList(unable.map(nodeName))}: ${reason}`;
 }
 

@@ -48,8 +48,8 @@ export function encryptionProblems(
       about(facts.label).error("no-wireguard", say`the host's kernel has no WireGuard, ${need}`, advice),
     );
   if (lacking.length > 0 || !isOnIpv6) return lacking;
-  const found = "this node cannot encrypt over IPv6; that needs WireGuard and tswarm 0.4.0 or later";
+  const found = "this node cannot encrypt over IPv6; that needs tswarm and a kernel with WireGuard";
   return nodes
     .filter(({ isReady, hasWireguard }) => isReady && hasWireguard === false)
-    .map(({ hostname }) => about(hostname).error("too-old", found, 'first run "tsctl upgrade"'));
+    .map(({ hostname }) => about(hostname).error("no-wireguard", found, 'on the host, run "tsctl doctor"'));
 }

@@ -4,8 +4,9 @@ import { type AcmeContact, contactRefusal } from "../../model/ingress/email-addr
 import { DEFAULT_DATA_PATH_PORT } from "../../model/network/data-path.js";
 import type { DriverChoice } from "../../model/network/load-balancing.js";
 import { isPublicAddress } from "../../model/network/public-address.js";
+import { isBeforeRelease, PREVIOUS_RELEASE } from "../../model/nodes/levels.js";
 import { counted } from "../../model/text/format.js";
-import { compareVersions, releaseOf } from "../../packages/version.js";
+import { compareVersions, releaseOf, releasesBetween } from "../../packages/version.js";
 import { lostNodeCommands } from "../node/retire-plan.js";
 import { advertised, chooseAddresses, familyOf, inFamily, namedAddress } from "./addresses.js";
 import { encryptionProblems, managerFamilyProblems } from "./family-checks.js";
@@ -21,7 +22,9 @@ export interface ClusterNode {
   /** Whether it is a manager, or is to become one. */
   readonly isManager: boolean;
   readonly isReady: boolean;
+  /** Empty for a node that has not said what it runs. */
   readonly release: string;
+  readonly isDocker?: boolean;
   /** Whether it reports that it can encrypt with WireGuard. */
   readonly hasWireguard?: boolean;
 }
@@ -124,7 +127,10 @@ export function planSetup(
   const { chosen, problems: ofAddresses } = chooseAddresses(joining, cluster?.address, advertise);
   const roles = chooseManagers(hosts, nodes, nodeOf, options.managers);
   if (problems.length === 0) problems.push(...ofAddresses, ...roles.problems);
-  if (joining.length > 0) problems.push(...versionProblems(nodes, options.version));
+  const members = hosts.flatMap((host) => nodeOf(host) ?? []);
+  const ofVersions =
+    oldNodeProblem(members) ?? (joining.length > 0 ? versionProblem(nodes, options.version) : undefined);
+  if (ofVersions) problems.push(ofVersions);
   for (const host of options.advertise.length > 0 ? hosts : []) {
     const node = nodeOf(host);
     const named =
@@ -278,13 +284,30 @@ function chooseManagers(
   return { count, promoted: candidates.slice(0, Math.max(0, count - present)), problems };
 }
 
-function versionProblems(nodes: readonly ClusterNode[], version: string): Finding[] {
+function oldNodeProblem(members: readonly ClusterNode[]): Finding | undefined {
+  const old = members.find(({ release }) => release !== "" && isBeforeRelease(release, PREVIOUS_RELEASE));
+  if (!old) return undefined;
+  const found = say`this node runs tswarm ${old.release}, and setup needs ${PREVIOUS_RELEASE} or later`;
+  return about(old.hostname).error("other-version", found, 'first run "tsctl upgrade"');
+}
+
+/** New hosts get the release of the nodes that are running, which the cluster neither refuses nor leaves without tasks. */
+function versionProblem(nodes: readonly ClusterNode[], version: string): Finding | undefined {
   const release = releaseOf(version);
-  const other = nodes.find((node) => node.isReady && node.release !== release);
-  if (!other) return [];
+  if (isBeforeRelease(release, PREVIOUS_RELEASE)) {
+    const found = say`the package has tswarm ${release}, and setup needs ${PREVIOUS_RELEASE} or later`;
+    return about("--package").error("other-version", found, "leave out --package");
+  }
+  const ready = nodes.filter(({ isReady }) => isReady);
+  const managers = nodes.filter((node) => node.isManager && node.release !== "" && !node.isDocker);
+  const other =
+    (ready.length > 0 ? ready : managers).find((node) => node.release !== release) ??
+    // A manager that is down may come back at any time.
+    managers.find((node) => releasesBetween(node.release, release).length > 0);
+  if (!other) return undefined;
   const remedy = compareVersions(other.release, release) > 0 ? "update tsctl" : 'run "tsctl upgrade"';
   const found = say`this node runs tswarm ${other.release}, but new hosts would get ${release}`;
-  return [about(other.hostname).error("other-version", found, say`first ${remedy}`)];
+  return about(other.hostname).error("other-version", found, say`first ${remedy}`);
 }
 
 function warningsOf({ facts, advertise, programs }: HostPlan): Finding[] {

@@ -11,7 +11,7 @@ import { twinned } from "../../wording/twinned.js";
 import { host, lineOf } from "./hosts.js";
 
 const planOf = await twinned(planSetup, "src/cli/setup/plan.ts");
-const VERSION = "0.3.0+20260101000000.aaaaaaaaaaaa";
+const VERSION = "0.8.0+20260101000000.aaaaaaaaaaaa";
 const OPTIONS: SetupOptions = {
   version: VERSION,
   email: "me@example.test",
@@ -44,7 +44,7 @@ function member(name: string, leader: string, more: Partial<HostFacts> = {}): Ho
 }
 
 /** @param names a letter for each node; capitals are managers */
-function cluster(names: string, more: Partial<ClusterFacts> = {}, release = "0.3.0"): ClusterFacts {
+function cluster(names: string, more: Partial<ClusterFacts> = {}, release = "0.8.0"): ClusterFacts {
   const nodes = [...names].map((letter) => {
     const id = letter.toLowerCase();
     return { id, hostname: id, address: addressOf(id), isManager: letter !== id, isReady: true, release };
@@ -84,6 +84,14 @@ function clusterOnIpv6(encryption: ClusterFacts["encryption"], hasWireguard = tr
   return cluster("A", { encryption, address, nodes: [{ ...cluster("A").nodes[0]!, address, hasWireguard }] });
 }
 
+/** A cluster whose node `z` is down with a release. @param names as for {@link cluster} */
+function withDown(names: string, release: string, more: object = {}): ClusterFacts {
+  const nodes = cluster(names).nodes.map((one) =>
+    one.id === "z" ? { ...one, isReady: false, release, ...more } : one,
+  );
+  return cluster(names, { nodes });
+}
+
 /** A plan is written as its hosts: capitals end as managers, "+" joins or creates, "^" is promoted, "!" gets tswarm. */
 const CASES: Readonly<Record<string, Case>> = {
   "one host": [[a], undefined, "A+!"],
@@ -104,14 +112,46 @@ const CASES: Readonly<Record<string, Case>> = {
   "unless the worker is not named, since two managers are worse than one": [[leader, c], cluster("Ab"), "A c+!"],
   "a worker is named first": [[member("b", "a"), leader, d], cluster("AbCE"), "b A d+!"],
   "an older tswarm is replaced": [[fresh("a", { version: "0.2.0" })], undefined, "A+!"],
-  "but never on a node": [[member("a", "a", { version: "0.2.0" })], cluster("A", {}, "0.2.0"), "A"],
+  "but never on a node": [[member("a", "a", { version: "0.7.0" })], cluster("A", {}, "0.7.0"), "A"],
   "a newer tswarm": [[fresh("a", { version: "0.10.0" })], undefined, /^a: the host has tswarm 0.10.0, which is newer/],
   "hosts for an older cluster": [
     [leader, b],
-    cluster("A", {}, "0.2.0"),
-    /^a: this node runs tswarm 0.2.0.*"tsctl upgrade"/,
+    cluster("A", {}, "0.7.0"),
+    /^a: this node runs tswarm 0.7.0.*"tsctl upgrade"/,
   ],
-  "hosts for a newer cluster": [[leader, b], cluster("A", {}, "0.4.0"), /update tsctl/],
+  "hosts for a newer cluster": [[leader, b], cluster("A", {}, "0.9.0"), /update tsctl/],
+  "a package of the previous release for a newer cluster": [
+    [leader, b],
+    cluster("A"),
+    /^a: .* would get 0.7.0/,
+    { version: "0.7.0" },
+  ],
+  "nor while no node is ready": [
+    [leader, b],
+    cluster("A", { nodes: [{ ...cluster("A").nodes[0]!, isReady: false }] }),
+    /^a: .* would get 0.7.0/,
+    { version: "0.7.0" },
+  ],
+  "the previous release for its own cluster": [[leader, b], cluster("A", {}, "0.7.0"), "A b+!", { version: "0.7.0" }],
+  "a package before the previous release": [
+    [a],
+    undefined,
+    /^--package: .* needs 0.7.0 or later/,
+    { version: "0.6.0" },
+  ],
+  "a node before the previous release": [
+    [leader],
+    cluster("A", {}, "0.6.0"),
+    /^a: .* needs 0.7.0 or later.*"tsctl upgrade"/,
+  ],
+  "an old worker that is down keeps no host out": [[leader, b], withDown("Az", "0.5.0"), "A b+!"],
+  "nor does a manager of the previous release": [[leader, b], withDown("AYZ", "0.7.0"), "A b+!"],
+  "nor one of Docker": [[leader, b], withDown("AYZ", "28.5.2", { isDocker: true }), "A b+!"],
+  "but an older manager does": [
+    [leader, b],
+    withDown("AYZ", "0.6.0"),
+    /^z: this node runs tswarm 0.6.0.*"tsctl upgrade"/,
+  ],
   "a manager that is not named first is not taken": [
     [b, leader],
     undefined,
@@ -178,10 +218,10 @@ const CASES: Readonly<Record<string, Case>> = {
   ],
   "a further host without IPv4": [[onIpv6(leader), onIpv6(b)], clusterOnIpv6("wireguard"), "A b+!"],
   "IPsec over IPv6": [[onIpv6(leader), onIpv6(b)], clusterOnIpv6("ipsec"), /^a: .* IPsec, which needs IPv4/],
-  "a cluster on IPv6 that 0.3.0 has begun": [
+  "a cluster on IPv6 with a node that has no WireGuard": [
     [onIpv6(leader)],
     clusterOnIpv6("pending", false),
-    /^a: .*"tsctl upgrade"/,
+    /^a: this node cannot encrypt over IPv6/,
   ],
   "tunnels on IPv6, and a manager on IPv4": [
     [onIpv6(leader), onIpv6(b)],
