@@ -147,12 +147,14 @@ test.serial("an upgrade protects the units of an earlier release, and ends what 
   await bed.run(`dpkg --install ${released}`);
   await startTasks(bed);
   await startProxy(bed);
-  // The second start waits for its secret, and counts as running.
-  await bed.run(`systemctl stop tswarmd; systemctl restart ${unitOf("vault")}; systemctl start tswarmd`);
+  // The script of a unit that 0.2.0 has started has no first line that refuses a second start. That start waits for its secret, and counts as running.
+  await bed.run(`vault=${unitOf("vault")}; systemctl stop tswarmd
+    sed -i '1 { /${REFUSAL}/d }' $(find /run/tswarm /var/lib/swarmd -name unit-script); systemctl restart $vault`);
   await bed.run(replaceLibrary("libssl.so.3"));
   t.is(await bed.run("cat /bed/vault"), "started\n");
 
   await install(bed);
+  await bed.run("systemctl start tswarmd");
   await checkFailed(t, bed, "vault", 2);
   await bed.until(`[ -z "$(${OLD_PROXY_FILES})" ]`);
   await bed.run("tsctl service ps once | grep 'Complete *Running'; systemctl stop tswarmd");
