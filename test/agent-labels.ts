@@ -1,4 +1,6 @@
 /** The engine labels by which a test's node passes for one of this build's agents. */
+
+import type { EngineDescription } from "../src/api/generated/docker/swarmkit/v1/types.js";
 import {
   FEATURES,
   FEATURES_LABEL,
@@ -6,7 +8,7 @@ import {
   LOAD_BALANCER_LABEL,
   PACKET_FILTER_LABEL,
 } from "../src/model/labels/node-labels.js";
-import { OWN_LEVEL } from "../src/model/nodes/levels.js";
+import { OWN_LEVEL, PREVIOUS_RELEASE, releaseOfLevel } from "../src/model/nodes/levels.js";
 
 export const AGENT_LABELS: Readonly<Record<string, string>> = {
   [LOAD_BALANCER_LABEL]: "nftables",
@@ -14,3 +16,12 @@ export const AGENT_LABELS: Readonly<Record<string, string>> = {
   [LEVEL_LABEL]: String(OWN_LEVEL),
   [FEATURES_LABEL]: FEATURES.join(),
 };
+
+/** Returns what an agent reports as its engine: one of this build, of the previous release, or of one before that. */
+export function engineOfRelease(
+  release: "own" | "previous" | "older",
+): Pick<EngineDescription, "engineVersion" | "labels"> {
+  if (release === "own") return { engineVersion: releaseOfLevel(OWN_LEVEL), labels: AGENT_LABELS };
+  const { [LEVEL_LABEL]: _, ...labels } = AGENT_LABELS;
+  return { engineVersion: release === "previous" ? PREVIOUS_RELEASE : "0.6.0", labels };
+}

@@ -164,7 +164,7 @@ const MANAGER: readonly Folder[] = [
 ];
 
 const FEATURES: readonly Folder[] = [
-  ...independent("cluster", "downgrades restarts protections"),
+  ...independent("cluster", "level restarts protections"),
   ...independent("monitoring", "failure-logs handshakes"),
   ...independent(
     "networks",

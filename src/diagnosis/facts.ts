@@ -1,10 +1,8 @@
 /** The types that the rules of the diagnosis share, and their small questions about tasks and nodes. It is pure. */
 import type { Node, Service, Task } from "../api/generated/docker/swarmkit/v1/objects.js";
-import { NodeSpec_Availability as Availability } from "../api/generated/docker/swarmkit/v1/specs.js";
-import { NodeStatus_State as NodeState } from "../api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs } from "../api/time.js";
 import { ENGINE_PROBLEM_LABEL } from "../model/labels/node-labels.js";
-import { isDown } from "../model/nodes/node-state.js";
+import { acceptsTasks, isDown } from "../model/nodes/node-state.js";
 import { errorWithoutValues } from "../model/secrets/hidden-values.js";
 import { type Quoting, withoutOutput } from "../model/status/program-output.js";
 import { engineProblemKind, readNodeNames } from "../model/status/sentence-facts.js";
@@ -82,7 +80,7 @@ export { isDown };
 
 /** Whether the node takes new tasks. */
 export function isOpen(node: Node | undefined): boolean {
-  return node?.status?.state === NodeState.READY && node.spec?.availability === Availability.ACTIVE;
+  return acceptsTasks(node);
 }
 
 export function nodeLabel(node: Node | undefined, label: string): string | undefined {

@@ -62,6 +62,7 @@ export const KINDS = table({
   "node-subnet": { ofManyNodes: "have routes into a subnet of the cluster" },
   "node-clone": { ofManyNodes: "are each claimed by two hosts" },
   "node-proxy": { area: "ingress", ofManyNodes: "have problems with the HTTPS proxy" },
+  "node-version": { ofManyNodes: "need an upgrade" },
   "node-drift": {},
   "tunnel-firewall": {},
   "network-full": { isOutage: true },

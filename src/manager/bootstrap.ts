@@ -18,6 +18,7 @@ import { newObjectId, type RandomBytes } from "../store/object-id.js";
 import type { Store } from "../store/store.js";
 import { nameKey, type StoreReader } from "../store/tables.js";
 import type { SubnetSource } from "./allocator/subnet-pool.js";
+import { writeOwnLevel } from "./cluster-level.js";
 import type { NewCluster } from "./new-cluster.js";
 import { newNode } from "./new-node.js";
 
@@ -27,7 +28,7 @@ export type { ClusterDefaults } from "./new-cluster.js";
 const IPV6_SUBNET_LENGTH = 64;
 
 /**
- * Creates the cluster object, the ingress network and the first manager's node, unless the store has a cluster.
+ * Creates the cluster object with its level, the ingress network and the first manager's node, unless the store has a cluster.
  * @param begin called only when the store has none
  */
 export async function bootstrapCluster(
@@ -41,6 +42,7 @@ export async function bootstrapCluster(
   await store.update((tx) => {
     if (tx.all("cluster").length > 0) return;
     tx.create("cluster", cluster);
+    writeOwnLevel(tx);
     tx.create("node", newNode(nodeId, NodeRole.MANAGER, cluster, availability));
     const ingress = { annotations: { name: "ingress" }, ingress: true, driverConfig: { name: "overlay" }, ipam: {} };
     const spec = withDefaultEncryption(NetworkSpec.fromPartial(ingress), encryptionDefaultOf(cluster.spec));

@@ -1,7 +1,7 @@
 /** The one list of the manager's features. Only the code that assembles a manager imports it. */
 
 import { combineFeatures, type Features } from "./feature.js";
-import { DOWNGRADES } from "./features/cluster/downgrades/feature.js";
+import { LEVEL } from "./features/cluster/level/feature.js";
 import { PROTECTIONS } from "./features/cluster/protections/feature.js";
 import { RECOVERY } from "./features/cluster/recovery/feature.js";
 import { REHEARSAL } from "./features/cluster/rehearsal/feature.js";
@@ -55,7 +55,7 @@ export const FEATURES: Features = combineFeatures([
   LOCAL_VIEW,
   HANDSHAKES,
   RESTARTS,
-  DOWNGRADES,
+  LEVEL,
   FAILURE_LOGS,
   LOAD_BALANCING,
   IPV6_EGRESS,

@@ -27,6 +27,7 @@ import type { ClusterDefaults } from "./bootstrap.js";
 import { tryFirstRoot } from "./ca/rotation/root-trial.js";
 import { expelFormerPeers } from "./clients/expulsion.js";
 import { KnownClients } from "./clients/known-clients.js";
+import { watchForHigherLevel } from "./cluster-level.js";
 import type { Features } from "./feature.js";
 import { FEATURES } from "./features.js";
 import { listenTcp, listenUnix } from "./listener.js";
@@ -75,6 +76,7 @@ export class Manager implements ServingManager {
   #remotePort: number | undefined;
   #advertiseAddress: string | undefined;
   #endRevocationWatch: () => void = () => {};
+  #endLevelWatch: () => void = () => {};
 
   constructor(options: ManagerOptions) {
     this.#options = options;
@@ -132,6 +134,7 @@ export class Manager implements ServingManager {
     await member?.stop();
     await Promise.all([this.#local && shutDown(this.#local), this.#remote?.shutDown()]);
     this.#endRevocationWatch();
+    this.#endLevelWatch();
   }
 
   /** Resolves when the start has succeeded or failed; at once while the manager is not starting. */
@@ -326,6 +329,7 @@ export class Manager implements ServingManager {
     this.#phase = "running";
     member.raft.onRemoved(() => this.#removed());
     member.raft.onFailure((error) => this.#fail(error));
+    this.#endLevelWatch = watchForHigherLevel(member.store, (error) => this.#fail(error));
     this.#certificate.follow(member.store, member.raft);
     this.#endRevocationWatch = expelFormerPeers({
       store: member.store,

@@ -14,14 +14,22 @@ export interface UnaryMethod<Request, Response> {
   readonly responseDeserialize: (value: Buffer) => Response;
 }
 
+/** The user's login to a node's host. */
+export interface NodeLogin {
+  /** As `tsctl upgrade` takes it: [USER@]HOST[:PORT]. */
+  readonly host: string;
+  /** The words before a command that is to run there as root. */
+  readonly words: string;
+}
+
 /** Makes calls to one program: a manager, or the daemon of this node. */
 export interface Connection {
   /** The address as a person would write it. */
   readonly address: string;
   /** Whether several managers were named, so that another one takes over when this one fails. */
   readonly hasOthers?: boolean;
-  /** Returns the words with which the user runs a command on a node's host, such as "ssh root@host2", if known. */
-  readonly loginOf?: (node: Node) => string | undefined;
+  /** Returns the user's login to a node's host, if it is known. */
+  readonly loginOf?: (node: Node) => NodeLogin | undefined;
   /**
    * Makes a unary call.
    * @param timeoutMs overrides the limit of `--timeout`

@@ -10,8 +10,8 @@ import {
   type StackChange,
 } from "../api/generated/tswarm/v1/deployments.js";
 import { abortable } from "../async/timeout.js";
+import { OWN_LEVEL } from "../model/nodes/levels.js";
 import { blockerAdvice, blockerText, isHandingOver, isOver, isPruning } from "../model/stacks/deployments.js";
-import { PROJECT_FORMAT } from "../model/stacks/project-format.js";
 import { clausesOf, isAdvice } from "../model/text/message-parts.js";
 import { type Connection, hasStatus } from "../operations/connection.js";
 import { ClientError } from "../operations/failure.js";
@@ -42,7 +42,7 @@ export async function submitDeployment(
   plan: DeploymentPlan,
   { now, signal }: Pick<DeploymentWatcher, "now" | "signal">,
 ): Promise<string | undefined> {
-  const request = { id: randomUUID(), plan, projectFormat: PROJECT_FORMAT };
+  const request = { id: randomUUID(), plan, clientLevel: OWN_LEVEL };
   try {
     await connection.call(DeploymentsService.submit, request);
   } catch (error) {

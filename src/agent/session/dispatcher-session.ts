@@ -42,6 +42,8 @@ export interface DispatcherSessionOptions {
   readonly onRootCa?: (certificates: Uint8Array) => void;
   /** Called with the cluster's choice of a load balancer, whether it has changed or not. */
   readonly onLoadBalancer?: ((choice: string) => void) | undefined;
+  /** Called with the cluster's level, whether it has changed or not. */
+  readonly onLevel?: ((level: number) => void) | undefined;
   /** Called when the session is established and when it has ended. */
   readonly onRegistered?: (registered: boolean) => void;
   /** Called with the reason why a session ended or could not be established. */
@@ -183,6 +185,7 @@ export class DispatcherSession {
     open.stream = transport.session(sessionId, description, {
       message: (message) => this.#step({ kind: "message", epoch, message }),
       loadBalancer: this.#options.onLoadBalancer,
+      level: this.#options.onLevel,
       end: (error) => this.#broken(epoch, error),
     });
   }

@@ -7,6 +7,7 @@ import type { AssignmentsMessage } from "../../api/generated/docker/swarmkit/v1/
 import { AssignmentsMessage_Type } from "../../api/generated/docker/swarmkit/v1/dispatcher.js";
 import type { NodeDescription } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { type NodeOrder, type NodeReport, NodeSessionService } from "../../api/generated/tswarm/v1/dispatcher.js";
+import { FIRST_LEVEL } from "../../model/nodes/levels.js";
 import {
   DispatcherError,
   type DispatcherStream,
@@ -144,10 +145,11 @@ class StreamTransport implements DispatcherTransport {
     if (!this.#isClosed) this.#stream?.write({ report });
   }
 
-  #received({ order, loadBalancer }: NodeOrder, session: SessionHandlers): void {
+  #received({ order, loadBalancer, level = FIRST_LEVEL }: NodeOrder, session: SessionHandlers): void {
     if (loadBalancer !== undefined) session.loadBalancer?.(loadBalancer);
     switch (order?.$case) {
       case "session":
+        session.level?.(level);
         session.message(order.value);
         return;
       case "assignments":

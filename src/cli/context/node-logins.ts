@@ -2,22 +2,23 @@
 import { isIP } from "node:net";
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { SocketAddress } from "../../client/socket-address.js";
-import { parseSshHost, type SshHost, sshDestination } from "../../client/ssh/host.js";
+import { formatSshHost, parseSshHost, type SshHost, sshDestination } from "../../client/ssh/host.js";
 import { addressesOf } from "../../model/network/node-addresses.js";
 import { visitorAddress } from "../../model/network/visitor-address.js";
 import { nodeName } from "../../model/nodes/node-name.js";
 import { quote } from "../../model/text/shell-quote.js";
+import type { NodeLogin } from "../../operations/connection.js";
 import { ClientError } from "../../operations/failure.js";
 import { type Environment, readContexts } from "./contexts.js";
 
-/** @returns a function that gives the words before a command for a node's host, if a login is known */
-export function nodeLogins(socket: SocketAddress, env: Environment): (node: Node) => string | undefined {
+/** @returns a function that gives the login to a node's host, if one is known */
+export function nodeLogins(socket: SocketAddress, env: Environment): (node: Node) => NodeLogin | undefined {
   const managers = socket.kind === "ssh" ? socket.hosts : [];
   let saved: ReadonlyMap<string, SshHost> | undefined;
   return (node) => {
     saved ??= savedLogins(env);
     const login = saved.get(node.id) ?? likelyLogin(node, managers);
-    return login && loginWords(login);
+    return login && { host: formatSshHost(login), words: loginWords(login) };
   };
 }
 

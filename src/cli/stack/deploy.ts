@@ -4,6 +4,7 @@ import type { Command } from "commander";
 import type { DeploymentPlan } from "../../api/generated/tswarm/v1/deployments.js";
 import type { Connection } from "../../operations/connection.js";
 import { ClientError, unlessFailed } from "../../operations/failure.js";
+import { checkLevel, raiseLevel } from "../../operations/levels.js";
 import { watchLists } from "../../operations/warnings/unconfirmed-lists.js";
 import { addressWarnings } from "../../rollout/checks/check-changes.js";
 import { Refusal } from "../../rollout/checks/refusal.js";
@@ -109,6 +110,7 @@ export async function deployLoaded(
 ): Promise<number> {
   const flags = new FlagReader(invocation.flags);
   const beganMs = invocation.terminal.now();
+  const raisesLevel = await checkLevel(connection);
   const built = builds
     ? await (await import("./build.js")).buildStack(invocation, connection, stack, given.terminal)
     : undefined;
@@ -137,6 +139,7 @@ export async function deployLoaded(
     await warnOfDeployment(given, connection, plan);
     printWarnings(given.terminal, await renamedStackWarnings(connection, plan, live));
     if (isImagesOnly) await refuseHeldImages(connection, plan);
+    if (raisesLevel) await raiseLevel(connection);
     if (!display.hasBegun) await beforeChanges?.(plan);
     else await afterNewPlan?.();
     const endOtherHolds = isImagesOnly ? undefined : await settleHolds(connection, plan, display);

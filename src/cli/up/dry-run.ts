@@ -1,5 +1,6 @@
 /** Implements `tsctl up --dry-run`: shows the plan, and names the builds that it has left out. */
 import type { Connection } from "../../operations/connection.js";
+import { checkLevel } from "../../operations/levels.js";
 import type { StackPlan } from "../../rollout/plan/plan.js";
 import { visible } from "../render/table.js";
 import type { DeploymentCommand } from "../stack/deploy.js";
@@ -12,6 +13,7 @@ export async function dryRun(
   stack: LoadedStack,
   showMore?: (plan: StackPlan) => void,
 ): Promise<number> {
+  await checkLevel(connection);
   const status = await showDifferences(invocation, connection, stack, showMore);
   const unbuilt = stack.services.flatMap(({ name, build }) => (build ? name : []));
   if (unbuilt.length > 0)

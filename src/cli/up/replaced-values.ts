@@ -11,6 +11,7 @@ import {
   ReplacedValuesService,
 } from "../../api/generated/tswarm/v1/replaced_values.js";
 import { timestampMs } from "../../api/time.js";
+import { OWN_LEVEL } from "../../model/nodes/levels.js";
 import { isArchiveSecret } from "../../model/stacks/project-files.js";
 import { firstFew } from "../../model/text/format.js";
 import { readWorkload } from "../../model/workload.js";
@@ -118,7 +119,12 @@ export class ValueGuard {
 
   async #compare(): Promise<CompareValuesResponse | undefined> {
     if (this.#values.length === 0) return undefined;
-    const request = { project: this.#stack.name, checkout: this.#checkout, values: [...this.#values] };
+    const request = {
+      project: this.#stack.name,
+      checkout: this.#checkout,
+      values: [...this.#values],
+      clientLevel: OWN_LEVEL,
+    };
     const comparison = this.#connection.call(ReplacedValuesService.compareValues, request).catch((error: unknown) => {
       this.#isUnchecked ||= hasStatus(error, Status.UNIMPLEMENTED);
       throw error;
@@ -163,7 +169,12 @@ export async function refuseReplacedImport(
     { kind: Kind.ENVIRONMENT, name, service: "", digest: shortDigest(`${name}=${value}`) },
   ]);
   const checkout = checkoutId(openCheckout(projectDirectory, terminal.env));
-  const comparison = connection.call(ReplacedValuesService.compareValues, { project, checkout, values });
+  const comparison = connection.call(ReplacedValuesService.compareValues, {
+    project,
+    checkout,
+    values,
+    clientLevel: OWN_LEVEL,
+  });
   const { replaced = [] } = (await ifGuarded(comparison)) ?? {};
   const found = replaced.map((one) => ({ ...one, kind: "variable" as const, name: values[one.index]!.name, path }));
   if (found.length > 0) throw refusal(found, ".");

@@ -45,6 +45,8 @@ export interface AgentOptions {
   readonly onRoots: (rootPem: string) => void;
   /** Called with the cluster's choice of a load balancer, whether it has changed or not. */
   readonly onLoadBalancer?: (choice: string) => void;
+  /** Called with the cluster's level, whether it has changed or not. */
+  readonly onLevel?: (level: number) => void;
   /** Called when the node's registration with a dispatcher begins or ends. */
   readonly onRegistered: (registered: boolean) => void;
   /** Called with the reason why no dispatcher has registered the node. */

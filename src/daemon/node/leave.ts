@@ -13,6 +13,7 @@ import type { Log } from "../../log/log.js";
 import { ACCESS_LOG_FOLDER } from "../../model/ingress/access-log.js";
 import { failedPrecondition, StatusError } from "../../rpc/status-error.js";
 import { clearHost } from "../agent/clear-host.js";
+import { LEVEL_FILE } from "../state/level-file.js";
 import { type Membership, otherManagers, removeMembership, unmarkJoining } from "../state/membership.js";
 import type { StateDirectory } from "../state/state-directory.js";
 import { isAlone, leaveRefusal } from "./leave-refusal.js";
@@ -31,6 +32,7 @@ const PARTS = [
   IMAGE_BLOBS,
   ACCESS_LOG_FOLDER,
   FAILURE_LOGS_FOLDER,
+  LEVEL_FILE,
 ];
 const REMOVAL_TRIES = 10;
 /** The timeout for leaving the Raft group, which may need a leadership transfer before the membership change commits. */

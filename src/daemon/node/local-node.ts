@@ -28,6 +28,7 @@ import type { AskingNode } from "../local-api/local-volume-needs-service.js";
 import { nodeInfo } from "../local-api/node-info.js";
 import { isSwarmdSocket, waitForSwarmctl } from "../local-api/swarmctl-wait.js";
 import type { NodeContext } from "../manager/node-manager.js";
+import { checkLevelFile } from "../state/level-file.js";
 import { isMarkedJoining, type Membership, markJoining, otherManagers, readMembership } from "../state/membership.js";
 import { applySettings, checkFixedSettings } from "./forced-settings.js";
 import { keyForRestart, unlockAfterRestart } from "./forced-unlock.js";
@@ -106,6 +107,7 @@ export class LocalNode implements LocalNodeHost, MigratingHost {
       log("cleaning up after an interrupted init or join", "warning");
       removeClusterState(state);
     }
+    checkLevelFile(state.path);
     const plan = planStart(flags.start, { path: state.path, membership, hasManagerLog: state.hasManagerLog });
     this.#onPlanned();
     if (plan.kind === "wait") return this.#waitForSwarmctl();

@@ -21,6 +21,7 @@ import { firstCertificate } from "../identity/renew-certificate.js";
 import { REMOVED_TEXT } from "../identity/withdraw.js";
 import { type NodeContext, NodeManager } from "../manager/node-manager.js";
 import { version } from "../options.js";
+import { writeLevelFile } from "../state/level-file.js";
 import { type Membership, otherManagers, unmarkJoining } from "../state/membership.js";
 import { openRunFolder } from "../state/run-folder.js";
 import { writeState } from "../state/target-backup.js";
@@ -228,6 +229,7 @@ export class ClusterNode {
       onManagers: (managers) => this.#onManagers(managers),
       onRoots: (rootPem) => this.#identity?.onRoots(rootPem),
       onLoadBalancer: (choice) => this.#onLoadBalancer(parseDriverChoice(choice)),
+      onLevel: (level) => this.#onLevel(level),
       onRegistered: (isRegistered) => {
         if (!isRegistered) return this.#role.onSessionEnded();
         this.#sessionError = undefined;
@@ -350,6 +352,16 @@ export class ClusterNode {
     this.#saved.saveSettings({ dataPathPort });
     this.#context.log(`the cluster's data path uses UDP port ${dataPathPort}`);
     this.#serialize(() => this.#restartAgent());
+  }
+
+  /** A full disk must not end the session. The next message of the managers brings another attempt. */
+  #onLevel(level: number): void {
+    const { state, log } = this.#context;
+    try {
+      writeLevelFile(state.path, level);
+    } catch (error) {
+      log(`cannot record the cluster's level, which prevents a downgrade: ${(error as Error).message}`, "warning");
+    }
   }
 
   /** Follows the cluster's choice. It is saved first, so that a start after a crash completes the change. */

@@ -34,6 +34,7 @@ import { expiryNote } from "./expired-nodes.js";
 import { handshakeCause } from "./failed-handshakes.js";
 import { isNeeded, lostHostAdvice } from "./lost-host.js";
 import { diskProblem, networkProblems } from "./node-remarks.js";
+import { outdatedProblem } from "./outdated-nodes.js";
 import { rejoinedCause } from "./rejoined-host.js";
 
 type NodeFault = KindAfter<"node-">;
@@ -72,6 +73,10 @@ export function nodeDiagnosis(snapshot: ClusterSnapshot, nowMs: number): (node: 
     const isDrained = node.spec?.availability === Availability.DRAIN;
     const rejected = handshakeCause(node, nowMs);
     const handshake = { ...rejected, ...(rejected.cause && { cause: rejected.cause + risk }) };
+    const outdated = outdatedProblem(node);
+    if (outdated) found.push(outdated);
+    // The managers refuse such a node, which explains its state.
+    if (outdated && state !== NodeState.READY) return found;
     if (state === NodeState.DOWN) {
       const cause = `its host is off or cut off from the managers, or its agent has stopped${message && ` (${message})`}`;
       const severity = isDrained ? "warning" : "error";

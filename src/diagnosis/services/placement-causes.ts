@@ -7,6 +7,7 @@ import { getOrAdd } from "../../async/get-or-add.js";
 import { ConstraintError, nodeMatches, parseConstraints } from "../../model/constraint.js";
 import { ENGINE_LABEL, isDockerNode } from "../../model/labels/node-labels.js";
 import { lanNetworksOf } from "../../model/network/lan-networks.js";
+import { isOutdated } from "../../model/nodes/node-state.js";
 import { tiedNode } from "../../model/nodes/node-ties.js";
 import { portRanges, publishedText } from "../../model/ports/port-ranges.js";
 import { writeAdvice } from "../../model/status/refusal.js";
@@ -16,6 +17,7 @@ import { counted, formatBytes } from "../../model/text/format.js";
 import { volumeUses } from "../../model/volumes/volume-use.js";
 import { containerOf } from "../../model/workload.js";
 import { nameList } from "../../operations/name-list.js";
+import { upgradeCommand } from "../../operations/nodes/host-command.js";
 import { serviceName } from "../../operations/objects.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
 import { rehearsalCause } from "../cluster/rehearsal-problems.js";
@@ -92,6 +94,9 @@ function closedCause(
     return { text, command: tsctl("node update --availability active", nodeArgument(snapshot, node)) };
   }
   const blames = { kind: "node", id: node.id, effect: NO_OTHER_NODE } as const;
+  if (isOutdated(node)) {
+    return { text: `${which} gets no new tasks until it is upgraded`, command: upgradeCommand(node), blames };
+  }
   if (isOpen(node)) {
     const text = readable(snapshot, `${which} runs no containers: ${engineProblem(node)}`);
     return { text, command: onHost(node, "tsctl doctor"), blames };

@@ -4,9 +4,11 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { askedTarget } from "../../model/ingress/http-targets.js";
 import { adviceFor } from "../../model/network/address-pressure.js";
+import { isOutdated } from "../../model/nodes/node-state.js";
 import { taskRefusal } from "../../model/status/task-report.js";
 import { isWanted } from "../../model/task-states.js";
 import { isSurplus } from "../../model/volumes/surplus-replicas.js";
+import { upgradeCommand } from "../../operations/nodes/host-command.js";
 import { networkName, nodeName, serviceName } from "../../operations/objects.js";
 import { holdOf, whyHeldBack } from "../../operations/volumes/waiting-task.js";
 import { type Cause, engineProblem, isDown, type ServiceCase } from "../facts.js";
@@ -59,6 +61,7 @@ export function heldCause({ snapshot, service }: ServiceCase, task: Task): Cause
   if (node.spec?.availability === Availability.DRAIN) {
     return { text, command: tsctl("node update --availability drain --move-volumes", nodeArgument(snapshot, node)) };
   }
+  if (isOutdated(node)) return { text, command: upgradeCommand(node), blames };
   const lacksEngine = engineProblem(node) !== undefined && task.spec?.runtime?.$case === "container";
   return lacksEngine ? { text, command: onHost(node, "tsctl doctor"), blames } : { text, command: inspect };
 }

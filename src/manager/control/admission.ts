@@ -4,6 +4,7 @@ import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import type { ServiceWriteResponse } from "../../api/generated/tswarm/v1/service_images.js";
 import { withStoredForm } from "../../model/task-meaning.js";
 import type { StoreReader } from "../../store/tables.js";
+import { requireLevel } from "../cluster-level.js";
 import { dockerManagers } from "../docker-guards/docker-managers.js";
 import { checkFeatureChanges, checkUnderDocker } from "../docker-guards/feature-use.js";
 import { nextJobStatus } from "../orchestrator/new-task.js";
@@ -37,6 +38,7 @@ const CORE_STEPS: readonly AdmissionStep[] = [
     paths: [...WITH_ROLLBACK, "advice"],
     check: (write, read) => checkFeatureChanges(read, changeOf(write), write.context.nodeId ?? ""),
   },
+  { paths: WRITTEN, check: checkNewSettings },
   {
     paths: WITH_ROLLBACK,
     check({ path, spec, stored }, read) {
@@ -47,6 +49,14 @@ const CORE_STEPS: readonly AdmissionStep[] = [
   },
   { paths: WRITTEN, prepare: async ({ spec, stored }) => ({ spec: withStoredCredentials(spec, stored) }) },
 ];
+
+/** What a service has already stays, so that it can always be scaled and rolled back. @throws StatusError */
+function checkNewSettings({ spec, stored, context }: ServiceWrite, read: StoreReader): void {
+  for (const { level, what, isUsedBy } of context.features.all.flatMap(({ newSettings = [] }) => newSettings)) {
+    const isIntroduced = isUsedBy(spec) && !(stored?.spec && isUsedBy(stored.spec));
+    if (isIntroduced) requireLevel(read, level, what);
+  }
+}
 
 function* stepsFor({ context, path }: ServiceWrite): Iterable<readonly [AdmissionStep, ControlFeature]> {
   for (const feature of [{ admission: CORE_STEPS }, ...context.features.all]) {

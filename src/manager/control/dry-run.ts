@@ -15,6 +15,7 @@ import { addressWarnings } from "../allocator/address-forecast.js";
 import { addressShortages } from "../allocator/address-shortage.js";
 import { checkWrite, resolveWrite, verifyWrite } from "./admission.js";
 import type { ControlContext, Methods } from "./context.js";
+import { prepareLevel } from "./dry-run-level.js";
 import type { DryRun, ServiceWrite, WriteContext } from "./hooks.js";
 import { admitNetwork } from "./networks.js";
 import { compareSecret } from "./payloads.js";
@@ -24,11 +25,13 @@ type Kind = "network" | "secret" | "config" | "service";
 
 /** Returns the first error of each object that would be refused. */
 export function checkChanges(
-  { networks, secrets, configs, services, removed, isRollback, writer, projectFormat }: CheckChangesRequest,
+  request: CheckChangesRequest,
   store: StoreReader,
   context: WriteContext,
 ): CheckChangesResponse {
+  const { networks, secrets, configs, services, removed, isRollback, writer } = request;
   const read = new Overlay(store);
+  prepareLevel(request, read);
   const refusals: Refusal[] = [];
   const attempt = <K extends Kind>(kind: K, object: ObjectTypes[K], check: () => void): void => {
     if (!object.spec) throw invalidArgument(`invalid argument: ${kind} spec is missing`);
@@ -78,7 +81,6 @@ export function checkChanges(
     writes,
     secrets,
     isRollback,
-    projectFormat,
     nowMs: context.clock.now(),
     attempt: (service, check) => attempt("service", service, check),
   };

@@ -91,8 +91,6 @@ export interface DryRun {
   readonly writes: readonly ServiceWrite[];
   readonly secrets: readonly Secret[];
   readonly isRollback: boolean | undefined;
-  /** Which settings of projects the client knows; undefined up to 0.6.0. */
-  readonly projectFormat?: number | undefined;
   readonly nowMs: number;
   /** Runs a check, and reports its error as the refusal of the service. */
   attempt(service: Service, check: () => void): void;
@@ -104,10 +102,20 @@ export interface SpecChange {
   readonly before: ServiceSpec | undefined;
 }
 
+/** A setting of services that is refused until the cluster has reached a level. */
+export interface NewSetting {
+  readonly level: number;
+  /** The setting, as the subject of a sentence. */
+  readonly what: string;
+  isUsedBy(spec: ServiceSpec): boolean;
+}
+
 export type Labels = Readonly<Record<string, string>>;
 
 export interface ControlFeature<Leader = unknown> extends SpecRules {
   readonly use?: FeatureUse;
+  /** The feature's settings that the previous release would ignore. */
+  readonly newSettings?: readonly NewSetting[];
   readonly admission?: readonly AdmissionStep<Leader>[];
   /** Returns the warnings about a deployment as a whole. */
   reviewDryRun?(run: DryRun): readonly string[];

@@ -19,6 +19,7 @@ import { failedPrecondition, invalidArgument } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import { orphanTasks, revokeNode } from "../ca/remove-node.js";
 import { existing } from "../calls/refusals.js";
+import { checkManagerRelease } from "../cluster-level.js";
 import { checkPromotion } from "../docker-guards/feature-use.js";
 import { atVersion, type ControlContext, controlMethods, type Methods } from "./context.js";
 import { anyOf, fitsFilters, hasLabels } from "./filter.js";
@@ -65,8 +66,10 @@ async function updateNode(
     if (spec.desiredRole === NodeRole.WORKER && node.spec?.desiredRole === NodeRole.MANAGER) {
       checkDemotion(context, nodeId, tx);
     }
-    if (spec.desiredRole === NodeRole.MANAGER && node.spec?.desiredRole !== NodeRole.MANAGER)
+    if (spec.desiredRole === NodeRole.MANAGER && node.spec?.desiredRole !== NodeRole.MANAGER) {
+      checkManagerRelease(tx, node);
       checkPromotion(tx, node, context.features);
+    }
     tx.update("node", { ...atVersion(node, nodeVersion), spec });
   }, cause);
   return { node: store.view((read) => read.get("node", nodeId)) };

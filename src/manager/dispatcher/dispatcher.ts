@@ -11,6 +11,7 @@ import { aborted, notFound, permissionDenied, unavailable } from "../../rpc/stat
 import type { Caller } from "../../security/identity.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { StoreReader } from "../../store/tables.js";
+import { LEVELS } from "../cluster-level.js";
 import type { Dependencies } from "../dependencies.js";
 import type { MemberAddress } from "../manager-list.js";
 import { changesRecovery, RECOVERIES } from "../recovery-holds.js";
@@ -100,6 +101,7 @@ export class Dispatcher {
         { kind: "node" },
         { kind: "cluster" },
         RECOVERIES.selector,
+        LEVELS.selector,
         ...amendments.flatMap(({ selectors }) => selectors),
       ],
       (events) => this.#handleEvents(events),
@@ -313,6 +315,8 @@ export class Dispatcher {
         if (role === NodeRole.MANAGER || event.previous?.role === NodeRole.MANAGER) hasChanged = true;
       } else if (event.kind === "cluster") {
         this.#options.store.view((read) => this.#period.resync(read));
+        hasChanged = true;
+      } else if (event.kind === "resource" && event.object.kind === LEVELS.kind) {
         hasChanged = true;
       } else if (changesRecovery(event)) {
         for (const agentSession of this.#agentSessions.values()) this.#flusher.note(agentSession);

@@ -5,16 +5,19 @@ import {
   type NodeDescription,
   NodeRole,
   NodeStatus_State as NodeState,
+  NodeStatus,
   TaskState,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
-import type { NodeStatusReport } from "../../api/generated/tswarm/v1/node_report.js";
+import { NodeStatusReport } from "../../api/generated/tswarm/v1/node_report.js";
 import type { Clock } from "../../async/clock.js";
 import { EXCLUSIVE_LABEL } from "../../model/labels/task-label.js";
-import { isHostSilent } from "../../model/nodes/node-state.js";
+import { isBelowLevel, releaseOfNode } from "../../model/nodes/levels.js";
+import { isHostSilent, isOutdated } from "../../model/nodes/node-state.js";
 import { hasRestarted, withAnnouncement } from "../../model/nodes/restarts.js";
 import { permissionDenied } from "../../rpc/status-error.js";
 import type { Store } from "../../store/store.js";
 import type { Transaction } from "../../store/transaction.js";
+import { levelOf } from "../cluster-level.js";
 import { newNode } from "../new-node.js";
 import type { TaskHooks } from "../orchestrator/task-hooks.js";
 import { hasEnded, stateOf, statusAt } from "../task-rules/task-life.js";
@@ -69,7 +72,18 @@ export class NodeRegistry {
       const { state, message, report } = change;
       const isSame = node.status?.state === state && node.status.message === message;
       if (isSame && (!report?.isSilent || isHostSilent(node))) return;
-      tx.update("node", { ...node, status: { state, message, report, addr: node.status?.addr ?? "" } });
+      const status = { state, message, report, addr: node.status?.addr ?? "" };
+      tx.update("node", withOutdatedMark(tx, { ...node, status }));
+    });
+  }
+
+  /** Records the version of a node that is refused for its age, so that clients can name the node. */
+  async noteTooOld({ nodeId, description, address }: NodeRegistration): Promise<void> {
+    await this.#store.update((tx) => {
+      const node = tx.get("node", nodeId);
+      if (!node || (isOutdated(node) && releaseOfNode(node.description) === releaseOfNode(description))) return;
+      const status = NodeStatus.fromPartial({ ...node.status, addr: address });
+      tx.update("node", markedOutdated({ ...node, description, status }));
     });
   }
 
@@ -111,12 +125,23 @@ function register(tx: Transaction, registration: Registration): void {
   registration.isRefused = cluster !== undefined && Object.hasOwn(cluster.blacklistedCertificates, nodeId);
   if (registration.isRefused) return;
   const known = tx.get("node", nodeId);
-  const node: Node = {
+  const node = withOutdatedMark(tx, {
     ...(known ?? newNode(nodeId, NodeRole.WORKER, cluster)),
     ...(hasRestarted(known, registration.instance) && { spec: withAnnouncement(known?.spec, undefined) }),
     description,
     status: { state: NodeState.READY, message, report, addr: address },
-  };
+  });
   if (known) tx.update("node", node);
   else tx.create("node", node);
+}
+
+/** The level does not rise while an outdated node is ready, so the mark of a ready node cannot become stale. */
+function withOutdatedMark(tx: Transaction, node: Node): Node {
+  const isReady = node.status?.state === NodeState.READY;
+  return isReady && isBelowLevel(node.description, levelOf(tx)) ? markedOutdated(node) : node;
+}
+
+function markedOutdated(node: Node): Node {
+  const report = NodeStatusReport.fromPartial({ ...node.status?.report, isOutdated: true });
+  return { ...node, status: NodeStatus.fromPartial({ ...node.status, report }) };
 }

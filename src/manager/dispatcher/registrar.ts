@@ -9,6 +9,7 @@ import type { PathNote } from "../../api/generated/tswarm/v1/node_report.js";
 import { timestampMs } from "../../api/time.js";
 import { DeadlineTimer } from "../../async/deadline-timer.js";
 import { DeadlineWheel } from "../../async/deadline-wheel.js";
+import { isTooOld, PREVIOUS_RELEASE, releaseOfNode } from "../../model/nodes/levels.js";
 import { isDown, isHostSilent } from "../../model/nodes/node-state.js";
 import { restartAnnouncement } from "../../model/nodes/restarts.js";
 import { readNodeNotes, writeNodeNotes } from "../../model/status/node-notes.js";
@@ -211,6 +212,12 @@ export class Registrar {
     if (this.#stopped) throw new LinkLostError();
     const first = this.#liveness.holderOf(nodeId) && this.#origins.get(nodeId);
     if (first && isOtherMachine(first, arrival)) throw this.#refuseClone(arrival, first);
+    if (isTooOld(arrival.description)) {
+      await withLinkLostError(() => this.#registry.noteTooOld(arrival));
+      throw failedPrecondition(
+        `the managers refuse this node, because it runs tswarm ${releaseOfNode(arrival.description)} and they work only with ${PREVIOUS_RELEASE} or later; to upgrade this node, run "tsctl upgrade USER@HOST" with the cluster's version of tsctl`,
+      );
+    }
     if (!this.#limit.admit(nodeId, this.#options.clock.now())) {
       throw unavailable(`node ${nodeId} exceeded rate limit count of registrations`);
     }

@@ -1,12 +1,14 @@
-/** Encodes the part of the session message that is the same for all nodes: the cluster's managers, its trusted roots, its network keys and its load balancer. */
+/** Encodes the part of the session message that is the same for all nodes: the cluster's managers, its trusted roots, its network keys, its load balancer and its level. */
 import { isDeepStrictEqual } from "node:util";
 import { SessionMessage } from "../../api/generated/docker/swarmkit/v1/dispatcher.js";
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { type EncryptionKey, NodeRole, type WeightedPeer } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { NodeOrder } from "../../api/generated/tswarm/v1/dispatcher.js";
 import { type DriverChoice, driverChoiceOf } from "../../model/network/load-balancing.js";
+import { FIRST_LEVEL } from "../../model/nodes/levels.js";
 import type { StoreReader } from "../../store/tables.js";
 import { trustedRoots } from "../ca/cluster-root.js";
+import { levelOf } from "../cluster-level.js";
 import { type MemberAddress, managerPeers, samePeers } from "../manager-list.js";
 import type { SharedUpdates } from "./assignment-writer.js";
 
@@ -19,6 +21,7 @@ export class SessionUpdates {
   #roots = "";
   #keys: readonly EncryptionKey[] = [];
   #loadBalancer: DriverChoice = "auto";
+  #level = FIRST_LEVEL;
   #bytes: SharedUpdates = Buffer.alloc(0);
 
   constructor(self: () => WeightedPeer, members: () => readonly MemberAddress[] = () => []) {
@@ -31,9 +34,9 @@ export class SessionUpdates {
     return this.#bytes;
   }
 
-  /** The field that follows the session message in a tswarm.v1.NodeOrder. {@link bytes} is replaced when it changes. */
+  /** The fields that follow the session message in a tswarm.v1.NodeOrder. {@link bytes} is replaced when they change. */
   get orderFields(): Uint8Array {
-    return NodeOrder.encode({ order: undefined, loadBalancer: this.#loadBalancer }).finish();
+    return NodeOrder.encode({ order: undefined, loadBalancer: this.#loadBalancer, level: this.#level }).finish();
   }
 
   /** Reads the store again. @returns whether something has changed */
@@ -45,7 +48,10 @@ export class SessionUpdates {
     const keys = cluster?.networkBootstrapKeys ?? [];
     const loadBalancer = driverChoiceOf(cluster?.spec);
     const isSameTrust = roots === this.#roots && isDeepStrictEqual(keys, this.#keys);
-    if (samePeers(managers, this.#managers) && isSameTrust && loadBalancer === this.#loadBalancer) return false;
+    const level = levelOf(read);
+    const hasSameSettings = loadBalancer === this.#loadBalancer && level === this.#level;
+    if (samePeers(managers, this.#managers) && isSameTrust && hasSameSettings) return false;
+    this.#level = level;
     this.#loadBalancer = loadBalancer;
     this.#managers = managers;
     this.#roots = roots;

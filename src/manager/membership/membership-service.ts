@@ -10,6 +10,7 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/raft.js";
 import { NodeDescription, NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { within } from "../../async/timeout.js";
+import { FIRST_LEVEL, OWN_LEVEL } from "../../model/nodes/levels.js";
 import type { Raft } from "../../raft/node/raft.js";
 import type { CallContext } from "../../rpc/server-call.js";
 import {
@@ -22,6 +23,7 @@ import {
 import { isRemoved } from "../ca/removed-nodes.js";
 import { nodeNameOf } from "../calls/names.js";
 import { unaryService } from "../calls/unary-service.js";
+import { checkJoiningManager } from "../cluster-level.js";
 import type { Dependencies } from "../dependencies.js";
 import type { UsedFeatures } from "../docker-guards/feature-use.js";
 import { checkDockerManager } from "../docker-guards/feature-use.js";
@@ -48,6 +50,8 @@ const FORCE_KEY = "tswarm-force";
  * send it.
  */
 const EMPTY_LOG_KEY = "tswarm-empty-log";
+/** This key in the metadata of Join has the highest level that a manager of tswarm supports. */
+const LEVEL_KEY = "tswarm-level";
 
 export function withForce(metadata: Metadata): Metadata {
   metadata.set(FORCE_KEY, "true");
@@ -56,6 +60,7 @@ export function withForce(metadata: Metadata): Metadata {
 
 export function withEmptyLog(metadata: Metadata): Metadata {
   metadata.set(EMPTY_LOG_KEY, "true");
+  metadata.set(LEVEL_KEY, String(OWN_LEVEL));
   return metadata;
 }
 
@@ -81,6 +86,9 @@ export class MembershipService {
     // The role manager would remove a member again whose node is not supposed to be a manager.
     const hasEmptyLog = context.metadata.get(EMPTY_LOG_KEY)[0] === "true";
     const isNewDocker = !hasEmptyLog && !raft.members().some((member) => member.nodeId === nodeId);
+    // COMPAT(0.7.0): its managers send no level.
+    const level = Number(context.metadata.get(LEVEL_KEY)[0] ?? FIRST_LEVEL);
+    if (hasEmptyLog) store.view((read) => checkJoiningManager(read, level));
     await this.#admit(nodeId, isNewDocker);
     if (isNewDocker) await this.#untilRewritten();
     const isMixed = dockerMembers(store, raft).length > 0;

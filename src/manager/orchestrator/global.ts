@@ -1,7 +1,8 @@
 /** Pure functions for global services, which run one task on every node that fits. */
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { acceptsTasks } from "../../model/nodes/node-state.js";
 import { isStoppedByUser } from "../../model/stacks/user-stop.js";
 import { hasEndedByItself } from "../../model/task-states.js";
 import { isDrained, isOver, isWanted } from "../task-rules/task-life.js";
@@ -12,12 +13,7 @@ import { type ClusterContext, isOpen, newestTask, type Slot } from "./slot.js";
 
 /** Whether the node should run a task of the service and can run one now; if so, its slot takes part in updates. */
 export function isEligibleNode(node: Node | undefined, rules: ServiceRules): node is Node {
-  return (
-    node !== undefined &&
-    node.spec?.availability === Availability.ACTIVE &&
-    node.status?.state === NodeState.READY &&
-    rules.fits(node)
-  );
+  return node !== undefined && acceptsTasks(node) && rules.fits(node);
 }
 
 /**

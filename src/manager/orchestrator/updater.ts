@@ -17,6 +17,7 @@ import { nodeMatches, parseConstraints } from "../../model/constraint.js";
 import { answerText, fails } from "../../model/ingress/check-results.js";
 import { serviceRouting } from "../../model/ingress/http-routes.js";
 import { silentPortsText } from "../../model/ingress/silent-routes.js";
+import { acceptsTasks } from "../../model/nodes/node-state.js";
 import {
   type Blocker,
   readUpdate,
@@ -30,7 +31,6 @@ import { awaitedChecks } from "../../model/updates/awaited-checks.js";
 import { hasLeftPrevious } from "../../model/updates/last-converged.js";
 import { deadlineText } from "../../model/updates/progress-deadline.js";
 import { volumeUses } from "../../model/volumes/volume-use.js";
-import { acceptsTasks } from "../scheduler/node-entry.js";
 import { stateOf } from "../task-rules/task-life.js";
 import { successorLabels } from "../task-rules/task-succession.js";
 import type { Action, ActionGroup } from "./action.js";

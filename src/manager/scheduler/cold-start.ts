@@ -4,11 +4,11 @@
  */
 
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { compareTimes, timestampMs } from "../../api/time.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { COLD_START_WAIT_MS } from "../../model/nodes/cold-start.js";
+import { isActive } from "../../model/nodes/node-state.js";
 import type { StoreReader } from "../../store/tables.js";
 import { hasEnded, stateOf } from "../task-rules/task-life.js";
 import { predecessorId } from "../task-rules/task-succession.js";
@@ -108,7 +108,7 @@ export class ColdStart {
   /** Whether the task's node is expected to take tasks soon: it has not been heard of, or has just come and still waits for its engine. */
   #isAwaited(old: Task, nowMs: number): boolean {
     const node = this.#state.entry(old.nodeId)?.node;
-    if (!node || (node.spec?.availability ?? Availability.ACTIVE) !== Availability.ACTIVE) return false;
+    if (!node || !isActive(node)) return false;
     const backMs = this.#backSince(node.id);
     return backMs === undefined || (nowMs < backMs + COLD_START_WAIT_MS && lacksEngine(old, node));
   }

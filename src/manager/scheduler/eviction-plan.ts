@@ -1,10 +1,9 @@
 /** Decides which tasks have to leave a node that has changed. The functions are pure. */
 import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { type GenericResource, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { ConstraintError, nodeMatches, parseConstraints } from "../../model/constraint.js";
 import { ENGINE_LABEL, ENGINE_PROBLEM_LABEL } from "../../model/labels/node-labels.js";
-import { isDown } from "../../model/nodes/node-state.js";
+import { isActive, isDown } from "../../model/nodes/node-state.js";
 import { createdMs } from "../orchestrator/slot.js";
 import { isOnNode, isWanted, stateOf } from "../task-rules/task-life.js";
 import { startsAfter } from "../task-rules/task-succession.js";
@@ -32,7 +31,7 @@ export function planEvictions(
   isEngineGivenUp = false,
 ): readonly Eviction[] {
   if (isDown(node)) return [];
-  if ((node.spec?.availability ?? Availability.ACTIVE) !== Availability.ACTIVE) return [];
+  if (!isActive(node)) return [];
   const remaining = new RemainingResources(node);
   const wanted = tasks.filter((task) => isOnNode(task) && isWanted(task));
   const ids = new Set(wanted.map(({ id }) => id));

@@ -1,10 +1,10 @@
 /** A node as the scheduler sees it: what the node reports about itself, and what its tasks take. */
 
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { type GenericResource, NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { GenericResource } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { DISK_PRESSURE_LABEL } from "../../model/labels/node-labels.js";
 import { faultyDisksOf, stopsWrites } from "../../model/nodes/disk-faults.js";
+import { acceptsTasks, isOutdated } from "../../model/nodes/node-state.js";
 import type { Demand } from "./demand.js";
 import { chooseGeneric, type GenericAmounts, GenericClaims, genericAmounts } from "./generic-resources.js";
 
@@ -111,12 +111,6 @@ export class NodeEntry {
   }
 }
 
-export function acceptsTasks(node: Node): boolean {
-  return (
-    node.status?.state === NodeState.READY && (node.spec?.availability ?? Availability.ACTIVE) === Availability.ACTIVE
-  );
-}
-
 /** Whether everything that the filters look at is the same. */
 export function sameFacts(a: Node | undefined, b: Node | undefined): boolean {
   if (a === b) return true;
@@ -127,6 +121,7 @@ export function sameFacts(a: Node | undefined, b: Node | undefined): boolean {
     a.description === b.description &&
     a.status?.state === b.status?.state &&
     a.status?.addr === b.status?.addr &&
+    isOutdated(a) === isOutdated(b) &&
     a.role === b.role
   );
 }

@@ -7,6 +7,7 @@ import type { Node, Service } from "../../api/generated/docker/swarmkit/v1/objec
 import { TaskState, UpdateConfig_UpdateOrder as UpdateOrder } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Clock } from "../../async/clock.js";
 import { hasBudget } from "../../model/budgets/budget-labels.js";
+import { acceptsTasks } from "../../model/nodes/node-state.js";
 import { anonymousData } from "../../model/volumes/unpinned-data.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { RandomBytes } from "../../store/object-id.js";
@@ -18,7 +19,6 @@ import type { Reconciler } from "../loop/control-loop.js";
 import type { TaskHooks } from "../orchestrator/task-hooks.js";
 import { whyBudgetWaits } from "../task-rules/budget.js";
 import { isWanted, stateOf } from "../task-rules/task-life.js";
-import { acceptsTasks } from "./node-entry.js";
 import { rulesOf } from "./pending-group.js";
 import { plannedTask } from "./plan-placement.js";
 import { type Move, planRebalance } from "./rebalance.js";

@@ -7,6 +7,7 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Clock } from "../../async/clock.js";
+import { acceptsTasks } from "../../model/nodes/node-state.js";
 import { refusedFields } from "../../model/status/task-report.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Store } from "../../store/store.js";
@@ -18,7 +19,7 @@ import type { TaskHooks } from "../orchestrator/task-hooks.js";
 import { isAttachment, isSchedulable, statusAt } from "../task-rules/task-life.js";
 import type { ClusterState } from "./cluster-state.js";
 import { type BackSince, ColdStart } from "./cold-start.js";
-import { acceptsTasks, sameFacts } from "./node-entry.js";
+import { sameFacts } from "./node-entry.js";
 import { Observer } from "./observer.js";
 import { type PendingGroup, rulesOf } from "./pending-group.js";
 import { type Decision, GroupPlacement, placeOnItsNode, refused } from "./placement.js";

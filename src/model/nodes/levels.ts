@@ -4,8 +4,11 @@
  */
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { NodeDescription } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { NodeRole, NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { isDockerNode, isTswarmAgent, LEVEL_LABEL } from "../labels/node-labels.js";
+import { firstFew } from "../text/format.js";
+import { nodeNameOrId } from "./node-name.js";
+import { isDown } from "./node-state.js";
 
 /** The oldest release that may run beside this build. */
 export const PREVIOUS_RELEASE = "0.7.0";
@@ -15,6 +18,8 @@ export const PREVIOUS_RELEASE = "0.7.0";
  * and extends test/cluster/upgrade-under-load.test.ts.
  */
 const RELEASES_OF_LEVELS: readonly string[] = ["0.7.0", "0.8.0"];
+
+const MAX_NAMES = 5;
 
 /** The level of a state that stores none. */
 export const FIRST_LEVEL = 1;
@@ -52,17 +57,30 @@ export function isBelowLevel(description: NodeDescription | undefined, level: nu
 
 /** The nodes that keep a cluster from rising to a level. */
 export interface LevelObstacles {
-  /** The managers and the ready workers that need an upgrade. */
+  /** The nodes that need an upgrade, except workers that are down. */
   readonly outdated: readonly Node[];
   readonly dockerManagers: readonly Node[];
 }
 
 export function levelObstacles(nodes: readonly Node[], level: number): LevelObstacles {
-  const isCounted = (node: Node) => isOrBecomesManager(node) || node.status?.state === NodeState.READY;
+  // After an election, a worker's state is unknown until it has found the new leader.
+  const isCounted = (node: Node) => isOrBecomesManager(node) || !isDown(node);
   return {
     outdated: nodes.filter((node) => isCounted(node) && isBelowLevel(node.description, level)),
     dockerManagers: nodes.filter((node) => isOrBecomesManager(node) && isDockerNode(node.description)),
   };
+}
+
+/** @param what the subject of the sentence @param outdated as in {@link LevelObstacles} */
+export function upgradeFirstText(what: string, outdated: readonly Node[]): string {
+  const names = firstFew(outdated.map(nodeNameOrId).sort(), MAX_NAMES);
+  const fact = `${names} ${outdated.length === 1 ? "runs" : "run"} an older version`;
+  return `${what} needs tswarm ${releaseOfLevel(OWN_LEVEL)} on the cluster's nodes, but ${fact}; to upgrade the nodes, run "tsctl upgrade"`;
+}
+
+/** Says why a daemon or a manager of this build does not start. @param release the one that the cluster needs */
+export function higherLevelText(release: string): string {
+  return `this node's cluster uses settings or data that this version of tswarm does not know; nothing was changed; install the version that the other nodes run, which is ${release} or later`;
 }
 
 function isOrBecomesManager({ role, spec }: Node): boolean {

@@ -9,8 +9,8 @@ import { openedRoute } from "../../model/ingress/route-opening.js";
 import { changedList } from "../../model/network/allow-list-labels.js";
 import { newlyListedPorts } from "../../model/network/listed-ports.js";
 import { serversOfNames } from "../../model/network/name-warnings.js";
+import { OWN_LEVEL } from "../../model/nodes/levels.js";
 import { newNativePorts } from "../../model/ports/native-ports.js";
-import { PROJECT_FORMAT } from "../../model/stacks/project-format.js";
 import { mayLoseProtection } from "../../model/updates/protections.js";
 import { newlyPublished, newlyWritten } from "../../model/volumes/standalone-containers.js";
 import { type Connection, RpcError } from "../connection.js";
@@ -93,7 +93,7 @@ export async function tryChanges(
     answer = await connection.call(PlannerService.checkChanges, {
       ...request,
       writer: Writer.OWN_CLIENT,
-      projectFormat: PROJECT_FORMAT,
+      clientLevel: OWN_LEVEL,
     });
   } catch (error) {
     const code = error instanceof RpcError ? error.code : undefined;

@@ -61,6 +61,7 @@ export function session({ options, facts, parts, all }: PartContext): Part<Dispa
     },
     onBroken: options.onBroken,
     onLoadBalancer: options.onLoadBalancer,
+    onLevel: options.onLevel,
     log,
   });
   return {

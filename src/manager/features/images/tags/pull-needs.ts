@@ -1,8 +1,6 @@
 /** Finds the images that are pulled with a login, and the nodes that may have to pull them. The module is pure. */
 
 import type { Node, Service } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
-import { NodeSpec_Availability as Availability } from "../../../../api/generated/docker/swarmkit/v1/specs.js";
-import { NodeStatus_State as NodeState } from "../../../../api/generated/docker/swarmkit/v1/types.js";
 import { attempt } from "../../../../async/attempt.js";
 import { ConstraintError, fitsPlatform, nodeMatches, parseConstraints } from "../../../../model/constraint.js";
 import { isClusterImage } from "../../../../model/images/cluster-images.js";
@@ -10,6 +8,7 @@ import { parseImage } from "../../../../model/images/image-reference.js";
 import { hasCredentialHelper } from "../../../../model/images/registry-logins.js";
 import { namedImages, recordedIds } from "../../../../model/images/service-images.js";
 import { PULL_LABEL } from "../../../../model/labels/spec-labels.js";
+import { acceptsTasks } from "../../../../model/nodes/node-state.js";
 import { hasSchedule } from "../../../../model/schedules/labels.js";
 import { isJob, wantedTasks } from "../../../../model/service-spec.js";
 import { ownerName } from "../../../../model/sidecars.js";
@@ -45,7 +44,7 @@ export function pullNeeds(read: StoreReader): readonly PullNeed[] {
 }
 
 export function takesContainers(node: Node): boolean {
-  const isOpen = node.status?.state === NodeState.READY && node.spec?.availability === Availability.ACTIVE;
+  const isOpen = acceptsTasks(node);
   return isOpen && hasEngine(node) && looksImagesUp(node);
 }
 

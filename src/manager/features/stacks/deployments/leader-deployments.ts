@@ -20,6 +20,7 @@ import { notFound, StatusError, unavailable, unimplemented } from "../../../../r
 import type { StoreEvent } from "../../../../store/change.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import { isTermOver } from "../../../calls/write-error.js";
+import { checkDeployingClient } from "../../../cluster-level.js";
 import { allManagersRunTswarm } from "../../../docker-guards/docker-managers.js";
 import type { LeaderContext, LeaderPart } from "../../../feature.js";
 import { addExtension } from "../../../resource-records.js";
@@ -73,11 +74,14 @@ export class LeaderDeployments implements LeaderPart {
     const { store, nodeId } = this.#context;
     const { id } = request;
     const asked = checkPlan(request);
-    const given = request.projectFormat === undefined ? withKeptSettings(asked, store.view(hostNetworkId)) : asked;
+    const given = request.clientLevel === undefined ? withKeptSettings(asked, store.view(hostNetworkId)) : asked;
     const { stack, origin } = given;
     if (store.view((read) => DEPLOYMENTS.get(read, id))) return;
     if (this.#storing.has(id)) throw unavailable("the deployment is still being stored");
     const certificate = store.view((read) => {
+      // Of the deployments from files, only one with --images-only makes no new attempt at unchanged services.
+      const isImagesOnly = !given.retries && !origin?.restores;
+      if (!isImagesOnly) checkDeployingClient(read, request.clientLevel);
       // Such a manager would drop the deployment on becoming the leader, and would show its plan to watchers.
       if (!allManagersRunTswarm(read, nodeId))
         throw unimplemented(

@@ -4,6 +4,7 @@ import { authorText } from "../../../../model/history/author.js";
 import { STACK_NAME } from "../../../../model/labels/stack-labels.js";
 import { invalidArgument } from "../../../../rpc/status-error.js";
 import { unaryService } from "../../../calls/unary-service.js";
+import { checkDeployingClient } from "../../../cluster-level.js";
 import type { Feature } from "../../../feature.js";
 import { recordValues, runningValues } from "./observe.js";
 import { changeHistory, historyOf, VALUES_KIND } from "./records.js";
@@ -23,9 +24,11 @@ export const REPLACED_VALUES: Feature = {
         unaryService(ReplacedValuesService, context, {
           compareValues(request) {
             const project = checkedProject(request);
-            return context.store.view((read) =>
-              compareValues(historyOf(read, project), request, runningValues(read, project)),
-            );
+            return context.store.view((read) => {
+              // `up` makes this call before it builds, and before it writes the project's record.
+              checkDeployingClient(read, request.clientLevel);
+              return compareValues(historyOf(read, project), request, runningValues(read, project));
+            });
           },
           announceValues(request, cause) {
             const project = checkedProject(request);

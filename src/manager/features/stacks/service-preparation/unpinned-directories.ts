@@ -1,13 +1,13 @@
 /** Keeps a renamed database from starting on another node than its data, if that is in an unpinned bind mount. */
 import type { Service } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import { nodeMatches } from "../../../../model/constraint.js";
+import { acceptsTasks } from "../../../../model/nodes/node-state.js";
 import { clashes, serverVolumes } from "../../../../model/volumes/database-servers.js";
 import { unpinnedBinds } from "../../../../model/volumes/unpinned-data.js";
 import { PIN_LABEL } from "../../../../model/volumes/volume-directories.js";
 import { PER_NODE, runsOneServer, slotUser, VOLUME_SCOPE_LABEL } from "../../../../model/volumes/volume-use.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import { nodeNameOf } from "../../../calls/names.js";
-import { acceptsTasks } from "../../../scheduler/node-entry.js";
 import { readConstraints } from "../../../scheduler/requirements.js";
 import { isOnNode } from "../../../task-rules/task-life.js";
 

@@ -8,13 +8,13 @@ import type { VolumePin } from "../../../../api/generated/tswarm/v1/volume_pins.
 import { timestampMs, timestampOf } from "../../../../api/time.js";
 import { migrateCommand } from "../../../../model/backups/lost-schema-migrations.js";
 import { isDockerNode } from "../../../../model/labels/node-labels.js";
-import { isDown } from "../../../../model/nodes/node-state.js";
+import { acceptsTasks, isDown, isOutdated } from "../../../../model/nodes/node-state.js";
 import { BEFORE_RESTORE } from "../../../../model/volumes/volume-needs.js";
 import { type VolumeDefinition, volumeKind } from "../../../../model/volumes/volume-use.js";
 import { failedPrecondition, notFound, resourceExhausted } from "../../../../rpc/status-error.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import { hostnameOf, nodeNameOf, serviceName } from "../../../calls/names.js";
-import { acceptsTasks, type NodeEntry } from "../../../scheduler/node-entry.js";
+import type { NodeEntry } from "../../../scheduler/node-entry.js";
 import type { NodeNeeds } from "../../../scheduler/plugins.js";
 import { isWanted } from "../../../task-rules/task-life.js";
 import { plannedTasks, stayingUser, tiedNames } from "../volumes/move-start.js";
@@ -222,7 +222,7 @@ function chooseNode(order: RestoreOrder, { fromNodeId, slots, neighbours }: Node
     if (isDockerNode(node.description)) return "runs Docker";
     // Skip the trial placement on the current node: the running tasks would count against their own replacements.
     if (node.id === fromNodeId && survey.found.has(node.id)) return undefined;
-    if (!acceptsTasks(node)) return "is drained or paused";
+    if (!acceptsTasks(node)) return isOutdated(node) ? "needs an upgrade" : "is drained or paused";
     const isHolder = node.id === (loading.length > 0 ? PINS.get(read, source)?.nodeId : fromNodeId);
     const refused = isHolder ? -1 : tasks.findIndex((task) => !placement.on(task, entry));
     if (refused < 0) return undefined;

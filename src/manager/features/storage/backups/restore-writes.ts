@@ -5,13 +5,13 @@ import { VolumeRestore_Phase as Phase, type VolumeRestore } from "../../../../ap
 import type { VolumePin } from "../../../../api/generated/tswarm/v1/volume_pins.js";
 import { timestampOf } from "../../../../api/time.js";
 import { isDump } from "../../../../model/backups/health.js";
+import { acceptsTasks } from "../../../../model/nodes/node-state.js";
 import { directoryOf } from "../../../../model/volumes/volume-directories.js";
 import type { RandomBytes } from "../../../../store/object-id.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import type { Transaction } from "../../../../store/transaction.js";
 import { nodeNameOf } from "../../../calls/names.js";
 import { addExtension } from "../../../resource-records.js";
-import { acceptsTasks } from "../../../scheduler/node-entry.js";
 import { stateOf } from "../../../task-rules/task-life.js";
 import { giveUpUnreachable, isReachable } from "../volumes/pin-changes.js";
 import { newPin, PINS, pinnedTo } from "../volumes/records.js";

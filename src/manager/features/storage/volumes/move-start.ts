@@ -5,6 +5,7 @@ import { NodeStatus_State as NodeState } from "../../../../api/generated/docker/
 import { VolumeMove, type VolumePin } from "../../../../api/generated/tswarm/v1/volume_pins.js";
 import { timestampOf } from "../../../../api/time.js";
 import { isDockerNode } from "../../../../model/labels/node-labels.js";
+import { acceptsTasks, isOutdated } from "../../../../model/nodes/node-state.js";
 import { writeHold } from "../../../../model/status/refusal.js";
 import { isRemoteOrPerNode } from "../../../../model/volumes/joined-volumes.js";
 import { directoryOf, movingByRestore } from "../../../../model/volumes/volume-directories.js";
@@ -14,7 +15,7 @@ import { failedPrecondition, notFound, resourceExhausted } from "../../../../rpc
 import { type StoreReader, slotKey } from "../../../../store/tables.js";
 import { hostnameOf, nodeNameOf } from "../../../calls/names.js";
 import type { RecordWriter } from "../../../resource-records.js";
-import { acceptsTasks, type NodeEntry } from "../../../scheduler/node-entry.js";
+import type { NodeEntry } from "../../../scheduler/node-entry.js";
 import { plannedNetworks, plannedTask } from "../../../scheduler/plan-placement.js";
 import type { NodeNeeds } from "../../../scheduler/plugins.js";
 import type { PlacementView } from "../../../scheduler/volume-binding.js";
@@ -242,7 +243,7 @@ function chooseTarget(request: MoveRequest, from: Node, group: VolumeGroup, read
 
 function targetProblem(node: Node, { names }: VolumeGroup, survey: Survey): string | undefined {
   if (node.status?.state !== NodeState.READY) return "is not ready";
-  if (!acceptsTasks(node)) return "is drained or paused";
+  if (!acceptsTasks(node)) return isOutdated(node) ? "needs an upgrade" : "is drained or paused";
   if (isDockerNode(node.description)) return "runs Docker";
   const taken = names.find((name) => survey(name).found.has(node.id));
   if (taken === undefined) return undefined;

@@ -1,11 +1,11 @@
 /** Records the progress of a move, in one transaction with what that means for its pins and tasks. */
 import { VolumeMove_Phase as Phase, type VolumeMove } from "../../../../api/generated/tswarm/v1/volume_pins.js";
 import { taskName } from "../../../../model/labels/task-label.js";
+import { acceptsTasks } from "../../../../model/nodes/node-state.js";
 import { isUnderWay } from "../../../../model/volumes/volume-needs.js";
 import type { RandomBytes } from "../../../../store/object-id.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import type { Transaction } from "../../../../store/transaction.js";
-import { acceptsTasks } from "../../../scheduler/node-entry.js";
 import { whyBudgetWaits } from "../../../task-rules/budget.js";
 import { stayingUser } from "./move-start.js";
 import { failedMove } from "./move-steps.js";

@@ -10,10 +10,10 @@ import {
 import type { NodeVolume } from "../../../../api/generated/tswarm/v1/volumes.js";
 import { nodeMatches } from "../../../../model/constraint.js";
 import { isDockerNode } from "../../../../model/labels/node-labels.js";
+import { acceptsTasks } from "../../../../model/nodes/node-state.js";
 import { usesVolume, type VolumeUse, volumeBinding, volumeKind } from "../../../../model/volumes/volume-use.js";
 import { type StoreReader, slotKey } from "../../../../store/tables.js";
 import { nodeNameOf, serviceName } from "../../../calls/names.js";
-import { acceptsTasks } from "../../../scheduler/node-entry.js";
 import { readConstraints } from "../../../scheduler/requirements.js";
 import { isOnNode, isOver, stateOf } from "../../../task-rules/task-life.js";
 import type { VolumeSurvey } from "./node-survey.js";

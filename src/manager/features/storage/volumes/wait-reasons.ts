@@ -13,6 +13,7 @@ import { timestampMs, utcText } from "../../../../api/time.js";
 import { PRE_START_OF_LABEL } from "../../../../model/hooks/pre-start.js";
 import { ENGINE_PROBLEM_LABEL } from "../../../../model/labels/node-labels.js";
 import { projectRunOf } from "../../../../model/labels/task-label.js";
+import { isOutdated } from "../../../../model/nodes/node-state.js";
 import { retireCommand } from "../../../../model/nodes/node-ties.js";
 import { lackOfNode } from "../../../../model/privileges/node-lack.js";
 import { type Hold, type Objection, writeHold, writeObjection } from "../../../../model/status/refusal.js";
@@ -76,6 +77,7 @@ export function strandedReason(
   const orActivate = `${moves}, or let the task start there with "tsctl node update --availability active ${where.node}"`;
   if (node.spec?.availability === Availability.DRAIN) return which(`is drained: ${orActivate}`);
   if (node.spec?.availability === Availability.PAUSE) return which(`is paused: ${orActivate}`);
+  if (isOutdated(node)) return which(`gets no new tasks until it is upgraded: run "tsctl upgrade", or ${moves}`);
   const engine = node.description?.engine?.labels[ENGINE_PROBLEM_LABEL];
   // A move needs the engine too.
   if (engine && engineProblemKind(node) !== "unproven" && refusal?.kind === "plugins")

@@ -4,6 +4,7 @@ import type { Service, Task } from "../../../../api/generated/docker/swarmkit/v1
 import { Mount, Mount_Type as MountType } from "../../../../api/generated/docker/swarmkit/v1/types.js";
 import { IMAGE_VOLUME_DRIVER } from "../../../../model/labels/spec-labels.js";
 import { OUTDATED_LABEL, PROJECT_RUN_LABEL, type RunAccess, taskLabel } from "../../../../model/labels/task-label.js";
+import { acceptsTasks } from "../../../../model/nodes/node-state.js";
 import { partsOf, projectMounts } from "../../../../model/stacks/project-files.js";
 import { serverVolumes } from "../../../../model/volumes/database-servers.js";
 import { serverMounts } from "../../../../model/volumes/server-mounts.js";
@@ -20,7 +21,6 @@ import { containerOf, readWorkload } from "../../../../model/workload.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import { nodeNameOf } from "../../../calls/names.js";
 import { createdMs } from "../../../orchestrator/slot.js";
-import { acceptsTasks } from "../../../scheduler/node-entry.js";
 import { hasEnded, isWanted } from "../../../task-rules/task-life.js";
 import { dataMounts, writersOf } from "../../storage/volumes/one-off-writers.js";
 import { PINS } from "../../storage/volumes/records.js";

@@ -7,6 +7,7 @@ import {
 import { NodeStatus_State as NodeState, TaskState } from "../../../../api/generated/docker/swarmkit/v1/types.js";
 import type { JobRun } from "../../../../api/generated/tswarm/v1/schedules.js";
 import { getOrAdd } from "../../../../async/get-or-add.js";
+import { isActive, isDown } from "../../../../model/nodes/node-state.js";
 import type { Action, ActionGroup, Outcome } from "../../../orchestrator/action.js";
 import { mustLeave } from "../../../orchestrator/global.js";
 import type { JobPhase } from "../../../orchestrator/job-tally.js";
@@ -124,10 +125,7 @@ function nodeSlots(
   if (run.started) return [];
   return view
     .nodes()
-    .filter(
-      ({ id, spec, status }) =>
-        !slots.has(id) && spec?.availability === Availability.ACTIVE && status?.state !== NodeState.DOWN,
-    )
+    .filter((node) => !slots.has(node.id) && isActive(node) && !isDown(node))
     .filter((node) => (node.description || node.status?.state === NodeState.READY) && rules.fits(node))
     .map(({ id }) => ({ number: 0, nodeId: id }));
 }
