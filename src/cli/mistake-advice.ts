@@ -1,5 +1,5 @@
 /**
- * Adds advice to the errors whose words are Docker's or are read by older nodes, and so cannot have any themselves,
+ * Adds advice to the errors whose words are Docker's or are read by programs, and so cannot have any themselves,
  * such as an unknown name or a port that is taken. Only what tsctl prints depends on these patterns, and no decision.
  */
 import { stackOf } from "../model/labels/stack-labels.js";

@@ -4,14 +4,7 @@ import { resolve as resolvePath } from "node:path";
 import { humanDuration } from "../api/time.js";
 import { plainConnectionError } from "../log/connection-error.js";
 import { type AuthorName, encodeAuthor } from "../model/history/author.js";
-import {
-  type Connection,
-  DeniedError,
-  RpcError,
-  TimeoutError,
-  UnknownCallError,
-  UnreachableError,
-} from "../operations/connection.js";
+import { type Connection, DeniedError, RpcError, TimeoutError, UnreachableError } from "../operations/connection.js";
 import type { ClientError } from "../operations/failure.js";
 import { Status, statusName } from "../operations/rpc-status.js";
 import { localUser } from "./local-user.js";
@@ -206,7 +199,7 @@ function rpcError({ code, details, refusal }: CallFailure, path: string, server:
     case Status.UNIMPLEMENTED:
       // A server may also use this code for a request that it does not support; that has a reason of its own.
       if (details !== "" && !UNKNOWN_CALL.test(details)) return new RpcError(details, code, refusal);
-      return new UnknownCallError(
+      return new RpcError(
         `tswarmd at ${where} does not support ${path.slice(1)}: ${details}; that tswarmd may be older than this client; to compare the versions, run "tsctl version"`,
         code,
       );

@@ -1,6 +1,5 @@
 /** Tells a question that got no answer from an answer that is bad. */
-import { hasStatus, RpcError, TimeoutError } from "../operations/connection.js";
-import { Status } from "../operations/rpc-status.js";
+import { RpcError, TimeoutError } from "../operations/connection.js";
 
 export interface Missing {
   /** Why there is no answer. */
@@ -14,8 +13,6 @@ export async function orMissing<Answer>(call: Promise<Answer>): Promise<Answer |
   } catch (error) {
     if (error instanceof TimeoutError) return { missing: "no answer in time" };
     if (!(error instanceof RpcError)) throw error;
-    const { message } = error;
-    if (hasStatus(error, Status.UNIMPLEMENTED)) return { missing: "the node or the manager runs an older tswarm" };
-    return { missing: message };
+    return { missing: error.message };
   }
 }

@@ -34,7 +34,7 @@ export interface Problem {
   readonly kind: ProblemKind;
   /** It stays the same for as long as the problem lasts. Webhooks get it, and code only compares it. */
   readonly key: string;
-  /** The key under which it may have been sent, by an older version or when less was known. */
+  /** The key under which it may have been sent, before an upgrade or when less was known. */
   readonly formerKey?: string;
   /** An error means that something does not serve, or that backups keep failing. */
   readonly severity: "error" | "warning";

@@ -14,7 +14,7 @@ import { type Deployment, DeploymentsService } from "../api/generated/tswarm/v1/
 import type { IngressStatus } from "../api/generated/tswarm/v1/ingress.js";
 import { NotificationsService, type NotificationTarget } from "../api/generated/tswarm/v1/notifications.js";
 import { isDockerNode, isTswarmAgent } from "../model/labels/node-labels.js";
-import type { Connection } from "../operations/connection.js";
+import { type Connection, unlessStatus } from "../operations/connection.js";
 import { ClientError } from "../operations/failure.js";
 import { getIngress } from "../operations/ingress/status.js";
 import {
@@ -26,7 +26,8 @@ import {
   listServices,
   listTasks,
 } from "../operations/objects.js";
-import { listPins, type Pins, unlessOutdated } from "../operations/volumes/pins.js";
+import { Status } from "../operations/rpc-status.js";
+import { listPins, type Pins } from "../operations/volumes/pins.js";
 
 /** The program that makes a host a node of the cluster. */
 export type Side = "docker" | "tswarm";
@@ -42,7 +43,7 @@ export interface Survey {
   readonly configs: readonly Config[];
   /** The pins and moves of volumes; undefined while the leader is Docker's. */
   readonly pins?: Pins | undefined;
-  /** These three are undefined while the leader does not know them. */
+  /** These three are undefined while the leader is Docker's. */
   readonly backups?: BackupOverview | undefined;
   readonly ingress?: IngressStatus | undefined;
   readonly notifications?: readonly NotificationTarget[] | undefined;
@@ -64,14 +65,16 @@ export async function takeSurvey(connection: Connection): Promise<Survey> {
       `the manager at ${connection.address} has not loaded the cluster's state yet; try again in a moment`,
     );
   const isOurs = nodes.some((node) => node.managerStatus?.leader && sideOf(node) === "tswarm");
-  // A call that fails must not pass for a feature that is not in use.
+  // One of Docker's managers, which may have led until a moment ago, forwards no call.
+  const ask = <Response>(call: Promise<Response>) => unlessStatus(Status.UNIMPLEMENTED, call);
+  // A call that fails otherwise must not pass for a feature that is not in use.
   const [pins, backups, ingress, notified, deployed] = isOurs
     ? await Promise.all([
         listPins(connection),
-        unlessOutdated(connection.call(BackupsService.getBackups, {})),
+        ask(connection.call(BackupsService.getBackups, {})),
         getIngress(connection),
-        unlessOutdated(connection.call(NotificationsService.listTargets, {})),
-        unlessOutdated(connection.call(DeploymentsService.list, { stack: "" })),
+        ask(connection.call(NotificationsService.listTargets, {})),
+        ask(connection.call(DeploymentsService.list, { stack: "" })),
       ])
     : [];
   const deployments = deployed?.entries.map(({ deployment }) => deployment!);

@@ -32,7 +32,7 @@ export function hasLasted(task: Task): boolean {
   return lifetimeMs(task, changedMs(task)) >= MIN_RECOVERY_MS;
 }
 
-/** Returns the times of the breakdowns that a task knows of. Leaders of earlier releases note none, so it may add its own. */
+/** Returns the times of the breakdowns that a task knows of. Its label has only those before it, so it may add its own. */
 export function breakdownsOf(task: Task): readonly number[] {
   const isOwn = hasFailedByItself(task) && lifetimeMs(task, changedMs(task)) >= MAX_RECOVERY_MS;
   return isOwn ? [...notedBreakdowns(task), changedMs(task)] : notedBreakdowns(task);

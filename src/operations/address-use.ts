@@ -7,7 +7,7 @@ import { unlessFailed } from "./failure.js";
 
 export type SubnetUse = NetworkAddressUse_Subnet;
 
-/** @returns none for a network whose addresses the cluster does not allocate, and where an older manager answers */
+/** @returns none for a network whose addresses the cluster does not allocate, and where Docker's manager answers */
 export async function readSubnetUse(connection: Connection, networkId: string): Promise<readonly SubnetUse[]> {
   const appdata = { typeUrl: ADDRESS_USE_TYPE, value: Buffer.alloc(0) };
   const answer = await unlessFailed(connection.call(ControlService.getNetwork, { networkId, name: "", appdata }));

@@ -8,7 +8,7 @@ export async function makeAttachable(connection: Connection, networkIds: readonl
   await connection.call(NetworkChangesService.makeAttachable, { networkIds: [...networkIds] });
 }
 
-/** COMPAT(0.6.0): its managers lack the call, as Docker's do. It changes nothing. @throws ClientError */
+/** Docker's leader lacks the call. This changes nothing. @throws ClientError */
 export async function canMakeAttachable(connection: Connection): Promise<boolean> {
   try {
     await makeAttachable(connection, []);

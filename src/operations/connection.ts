@@ -88,9 +88,6 @@ export class RpcError extends ClientError {
   }
 }
 
-/** The server that was called does not know the method, because it runs an older version. */
-export class UnknownCallError extends RpcError {}
-
 /** Returns whether a call has failed with this status. */
 export function hasStatus(error: unknown, code: number): error is RpcError {
   return error instanceof RpcError && error.code === code;

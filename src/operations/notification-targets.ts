@@ -5,7 +5,7 @@ import { unlessFailed } from "./failure.js";
 
 const LEADER_TIMEOUT_MS = 3000;
 
-/** @returns undefined when no leader that knows notifications answers */
+/** @returns undefined when no leader of tswarm answers */
 export async function findNotificationTargets(
   connection: Connection,
   timeoutMs: number = LEADER_TIMEOUT_MS,

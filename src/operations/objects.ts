@@ -252,7 +252,7 @@ export function byName(a: string, b: string): number {
   return ofA.length - ofB.length || compareBytes(a, b);
 }
 
-/** Returns the status of the manager that answers; undefined when it does not support the call. */
+/** Returns the status of the manager that answers; undefined over TCP, since only its control socket has the call. */
 export async function readManagerStatus(connection: Connection): Promise<ManagerStatusResponse | undefined> {
   return unlessStatus(Status.UNIMPLEMENTED, connection.call(LocalManagerService.status, {}));
 }

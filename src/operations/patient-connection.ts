@@ -10,7 +10,7 @@ const PATIENCE_MS = 120_000;
 /** How long a silent manager is waited for when there is another, however long the whole wait may take. */
 const SILENCE_MS = 30_000;
 const RETRY_MS = 250;
-/** A leader of an older version answers UNIMPLEMENTED, until another one takes over. */
+/** Docker's leader answers UNIMPLEMENTED, until one of tswarm's managers takes over. */
 const TEMPORARY: ReadonlySet<number> = new Set([
   Status.UNAVAILABLE,
   Status.CANCELLED,

@@ -1,4 +1,4 @@
-/** Reads the variables that the cluster keeps for projects. Under a leader of an earlier release there are none. */
+/** Reads the variables that the cluster keeps for projects. Under Docker's leader there are none. */
 import {
   type NoteDeployedVariablesRequest,
   ProjectVariablesService,
@@ -7,11 +7,15 @@ import {
   type VariableList,
 } from "../api/generated/tswarm/v1/project_variables.js";
 import type { Connection } from "./connection.js";
-import { unlessOutdated } from "./volumes/pins.js";
+import { unlessStatus } from "./connection.js";
+import { Status } from "./rpc-status.js";
 
 /** Lists names, authors and times. @param project empty for all @throws ClientError */
 export async function listVariables(connection: Connection, project = ""): Promise<readonly VariableList[]> {
-  return (await unlessOutdated(connection.call(ProjectVariablesService.listVariables, { project })))?.projects ?? [];
+  return (
+    (await unlessStatus(Status.UNIMPLEMENTED, connection.call(ProjectVariablesService.listVariables, { project })))
+      ?.projects ?? []
+  );
 }
 
 /** Reads values, which the history records. @throws ClientError */
@@ -21,7 +25,10 @@ export async function readStoredVariables(
   which: Partial<Omit<ReadVariablesRequest, "project">> = {},
 ): Promise<ReadVariablesResponse> {
   const request = { project, names: [], onlyOfImages: false, ...which };
-  const response = await unlessOutdated(connection.call(ProjectVariablesService.readVariables, request));
+  const response = await unlessStatus(
+    Status.UNIMPLEMENTED,
+    connection.call(ProjectVariablesService.readVariables, request),
+  );
   return response ?? { values: {}, version: 0 };
 }
 
@@ -30,5 +37,5 @@ export async function noteDeployedVariables(
   connection: Connection,
   request: NoteDeployedVariablesRequest,
 ): Promise<void> {
-  await unlessOutdated(connection.call(ProjectVariablesService.noteDeployedVariables, request));
+  await unlessStatus(Status.UNIMPLEMENTED, connection.call(ProjectVariablesService.noteDeployedVariables, request));
 }

@@ -8,12 +8,13 @@ import {
 } from "../api/generated/tswarm/v1/recovery.js";
 import { heldRemovalText, holdText } from "../model/held-services.js";
 import type { Connection } from "./connection.js";
+import { unlessStatus } from "./connection.js";
 import { ClientError } from "./failure.js";
-import { unlessOutdated } from "./volumes/pins.js";
+import { Status } from "./rpc-status.js";
 
-/** @returns undefined if there is no recovery, or the leader knows of none @throws ClientError */
+/** @returns undefined if there is no recovery, or the leader is Docker's @throws ClientError */
 export async function readRecovery(connection: Connection): Promise<Recovery | undefined> {
-  return (await unlessOutdated(connection.call(RecoveriesService.getRecovery, {})))?.recovery;
+  return (await unlessStatus(Status.UNIMPLEMENTED, connection.call(RecoveriesService.getRecovery, {})))?.recovery;
 }
 
 /** Lists the held services that are meant. @throws ClientError if the leader cannot be asked, so no guard is skipped */

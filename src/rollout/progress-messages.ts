@@ -1,6 +1,5 @@
 /** Converts the progress of a rollout's services to and from the message that the leader sends to a client. */
 import type { DeployedService } from "../api/generated/tswarm/v1/deployments.js";
-import { readsAsAdvice } from "../model/status/update-report.js";
 import type { RolloutServiceState } from "./steps.js";
 
 export function deployedService({ name, progress, waitsFor }: RolloutServiceState): DeployedService {
@@ -12,7 +11,7 @@ export function deployedService({ name, progress, waitsFor }: RolloutServiceStat
 
 export function serviceState({ name, progress, waitsFor }: DeployedService): RolloutServiceState {
   if (!progress) return { name, progress, waitsFor };
-  const { reason, isAdvice = readsAsAdvice(reason) } = progress;
+  const { reason, isAdvice = false } = progress;
   const slots = [{ key: "", slot: 0, nodeId: "", state: undefined, reason, isAdvice }];
   return { name, waitsFor, progress: { ...progress, wanted: progress.wanted, slots, failure: undefined } };
 }

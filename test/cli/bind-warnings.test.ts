@@ -54,7 +54,11 @@ test("a deployment and a drain warn of a local directory that nothing ties the s
     peer.tasks = () => [taskOf(service, 1)];
   };
   use(serviceOf({}));
-  t.regex((await leftByDrain(connection, HOST1, false)).join(), /may keep data in \/srv\/db/, "an older node");
+  t.regex(
+    (await leftByDrain(connection, HOST1, false)).join(),
+    /may keep data in \/srv\/db/,
+    "a node that does not answer",
+  );
 
   const found = FindDirectoriesResponse.fromPartial({ local: ["/srv/db", "/srv/"], missing: ["/new"] });
   peer.overrides.set("findDirectories", () => found);

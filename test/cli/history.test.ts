@@ -135,18 +135,17 @@ test("a revision whose config or network is gone is refused, also when another h
   t.like(await run("service", "rollback", "--to", "0", "web"), { status: 2 });
 });
 
-test("a manager without a history and a leader that records none are explained", async (t) => {
+test("a leader of Docker, which records no events, is named", async (t) => {
   const peer = await Peer.start();
   t.teardown(() => peer.stop());
   const description = { hostname: "old1", engine: { engineVersion: "28.5.2" } };
   peer.nodes = [
     Node.fromPartial({ id: nodeId(1), role: NodeRole.MANAGER, description, managerStatus: { leader: true } }),
   ];
-  const { status, stderr } = await tsctl(peer, ...PAST);
-  t.is(status, 1);
+  const { stderr } = await tsctl(peer, ...PAST);
   t.regex(
     oneLine(stderr),
-    /^tsctl: warning: the latest events may be missing, because the leader, old1, runs Docker, .*\ntsctl: a manager runs an earlier release/,
+    /^tsctl: warning: the latest events may be missing, because the leader, old1, runs Docker, which records no events\n/,
   );
 });
 

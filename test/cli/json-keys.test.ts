@@ -6,7 +6,7 @@ import { ListVariablesResponse } from "../../src/api/generated/tswarm/v1/project
 import { ListSchedulesResponse } from "../../src/api/generated/tswarm/v1/schedules.js";
 import { ListSilencesResponse } from "../../src/api/generated/tswarm/v1/silences.js";
 import { withToken } from "../../src/model/labels/dashboard-tokens.js";
-import { FEATURES_LABEL } from "../../src/model/labels/node-labels.js";
+import { AGENT_LABELS } from "../agent-labels.js";
 import { overview, status } from "../diagnosis/sample-backups.js";
 import { documentedKeys } from "./documentation.js";
 import { json, test } from "./shop.js";
@@ -16,7 +16,7 @@ test("keys of JSON lists are those that the documentation promises", async (t) =
   const web = peer.services.find((service) => service.spec?.annotations?.name === "web")!;
   web.spec!.annotations!.labels["com.docker.stack.namespace"] = "shop";
   t.teardown(() => delete web.spec!.annotations!.labels["com.docker.stack.namespace"]);
-  const engine = { labels: { [FEATURES_LABEL]: "image-access" } };
+  const engine = { labels: AGENT_LABELS };
   peer.nodes = peer.nodes.map((node) => Node.fromPartial({ ...node, description: { ...node.description, engine } }));
   const labels = withToken({}, { name: "ops", hash: "sha256:0", role: "viewer", expiresMs: 0 });
   peer.clusters = peer.clusters.map((one) =>

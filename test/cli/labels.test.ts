@@ -230,7 +230,7 @@ test("a service that has a pasted restriction is named, and can be scaled, rolle
   t.deepEqual(cluster.service(id)!.spec!.annotations!.labels, labels);
 
   await succeeds(correction);
-  // The manager accepts these labels now, as an older one always does, so this refusal is tsctl's own.
+  // The manager accepts these labels now, as Docker's always does, so this refusal is tsctl's own.
   const again = await tsctl(`service update -d --label-add ${PASTED}=none db`);
   t.like(withOneLine(again), { status: 1, stderr: `tsctl: ${PASTED_TEXT}\n` });
   const withLabels = (wanted: Record<string, string>): Promise<unknown> =>
@@ -251,7 +251,7 @@ test("a stack that has a pasted restriction can be deployed again, and its corre
   await run(withLabel("web:2"));
   await run(deploy({ web: app("web:3") }));
   t.false(PASTED in labels());
-  // The manager accepts the previous labels, as an older one accepts any, so this refusal is tsctl's own.
+  // The manager accepts the previous labels, as Docker's accepts any, so this refusal is tsctl's own.
   const stderr = `tsctl: nothing was changed: service shop_web: ${PASTED_TEXT}\n`;
   t.like(withOneLine(await outcome(withLabel("web:4"))), { status: 1, stderr });
   await run("stack rollback --yes --verify 0s shop");

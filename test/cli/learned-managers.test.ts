@@ -57,7 +57,7 @@ for (const flags of ["", "--read-only", "--stack shop"]) {
     const { tsctl, typed, saved, own } = await person(t, flags);
     const before = saved();
     t.like(await tsctl("service ls"), { status: 0, stderr: "" });
-    t.deepEqual(saved(), { ...before, learned: [own] }, "the keys that tsctl 0.6.0 reads are unchanged");
+    t.deepEqual(saved(), { ...before, learned: [own] }, "the other keys are unchanged");
     t.regex((await tsctl("context ls")).stdout, new RegExp(`^shop \\* +${typed.address} +${own}$`, "m"));
 
     typed.sockets.length = 0;

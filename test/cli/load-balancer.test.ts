@@ -3,7 +3,7 @@ import test from "ava";
 import { Node } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { assessSwitch, loadBalancerText } from "../../src/cli/cluster/load-balancer.js";
-import { IPVS_AGENT, NFTABLES_AGENT, OLDER_AGENT } from "../load-balancer-labels.js";
+import { IPVS_AGENT, NFTABLES_AGENT } from "../load-balancer-labels.js";
 
 const HEARD = { "tswarm.load-balancer.cluster": "ipvs" };
 const LACKING = { ...NFTABLES_AGENT, ...HEARD, "tswarm.load-balancer.problem": "no IPVS" };
@@ -18,8 +18,6 @@ for (const [title, one, choice, expected] of [
   ["has not heard of auto", node("h", { ...IPVS_AGENT, ...HEARD }), "auto", { pending: [["h", "no answer yet"]] }],
   ["has heard of auto", node("h", IPVS_AGENT), "auto", {}],
   ["lacks the driver", node("h", LACKING), "ipvs", { differing: [["h", "nftables: no IPVS"]] }],
-  ["is older", node("h", OLDER_AGENT), "ipvs", { differing: [["h", "nftables: its tswarm is older"]] }],
-  ["is older and has the driver", node("h", OLDER_AGENT), "nftables", {}],
   ["is down", node("h", NFTABLES_AGENT, NodeState.DOWN), "ipvs", { absent: [["h", "down"]] }],
   ["has never registered", Node.fromPartial({ id: "n" }), "ipvs", {}],
 ] as const) {

@@ -48,9 +48,11 @@ test("a closed gossip port is reported by protocol, with the command that opens 
   ]);
 });
 
-test("an older agent's gossip port is no alarm, and a node that cannot bind its own is one warning", async (t) => {
-  const older: NodeView = { id: "h3", hostname: "h3", status: "older agent", reason: "older" };
-  const { warnings } = await check([view("h1"), view("h2"), older, view("h4", "in use")], (port) => /h[34]/.test(port));
+test("the gossip port of Docker's node is no alarm, and a node that cannot bind its own is one warning", async (t) => {
+  const docker: NodeView = { id: "h3", hostname: "h3", status: "docker", reason: "Docker" };
+  const { warnings } = await check([view("h1"), view("h2"), docker, view("h4", "in use")], (port) =>
+    /h[34]/.test(port),
+  );
   t.deepEqual(
     warnings.map(({ node, what, found }) => [node, what, found]),
     [["h4", "gossip", "in use"]],
@@ -75,8 +77,7 @@ test("a node that leaves the port alone on purpose is not searched for a program
     gossipObstacle({ noGossip: true, dataPathPort: 4789, managerPort: 2377 }, false)!,
     gossipObstacle({ dataPathPort: 7946, managerPort: 2377 }, false)!,
   ];
-  // Older nodes send only the sentence, and that of newer ones is not read.
-  const views = obstacles.flatMap(({ problem, cause }) => [view("old", problem), view("new", "any words", cause)]);
+  const views = obstacles.map(({ cause }) => view("h1", "any words", cause));
   const { warnings } = await check(views, () => false);
   const advice = [
     "restart tswarmd there without --no-gossip, if the port is free",
@@ -84,6 +85,6 @@ test("a node that leaves the port alone on purpose is not searched for a program
   ];
   t.deepEqual(
     warnings.map(({ remedy }) => remedy),
-    advice.flatMap((one) => [one, one]),
+    advice,
   );
 });

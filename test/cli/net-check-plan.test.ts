@@ -6,7 +6,7 @@ import { ProbeKind, ProbeOutcome, ProbeResult } from "../../src/api/generated/ts
 import { closedPortWarnings } from "../../src/cli/net/check/closed-ports.js";
 import { probeSucceeded } from "../../src/cli/net/check/diagnose.js";
 import { planProbes } from "../../src/cli/net/check/plan.js";
-import { FEATURES_LABEL, LOAD_BALANCER_LABEL } from "../../src/model/labels/node-labels.js";
+import { LOAD_BALANCER_LABEL, PACKET_FILTER_LABEL } from "../../src/model/labels/node-labels.js";
 import { MEANING_LABEL } from "../../src/model/stacks/compose-meaning.js";
 
 const node = Node.fromPartial({
@@ -95,7 +95,7 @@ test("TCP goes through a tunnel to a port that nobody can have, and not to a tas
 
 test("a port with a list is probed only by the nodes that it admits, and by each node itself", (t) => {
   const nodes = ["192.0.2.1", "192.0.2.2", "192.0.2.3"].map((addr, at) => {
-    const labels = { ...node.description!.engine!.labels, [FEATURES_LABEL]: at < 2 ? "allow-lists" : "" };
+    const labels = { ...node.description!.engine!.labels, [PACKET_FILTER_LABEL]: at < 2 ? "nftables" : "iptables" };
     return Node.fromPartial({
       id: `n${at + 1}`,
       status: { addr },
@@ -111,6 +111,10 @@ test("a port with a list is probed only by the nodes that it admits, and by each
     ["h1 to h2", "h1 to h1", "h2 to h2"],
   );
   t.deepEqual(closedPortWarnings(facts), [
-    "web is not published on node h3: tswarm.allow-from needs this release of tswarm; upgrade tswarm there",
+    "web is not published on node h3: tswarm.allow-from needs nf_tables in the kernel",
+  ]);
+  const docker = Node.fromPartial({ description: { hostname: "h4", engine: { engineVersion: "28.5.2" } } });
+  t.deepEqual(closedPortWarnings({ ...facts, nodes: [docker] }), [
+    "web is not published on node h4: tswarm.allow-from needs tswarm instead of Docker",
   ]);
 });

@@ -157,7 +157,7 @@ const TCP_ROWS: readonly (readonly [string, readonly CompletedProbe[], readonly 
   ["a port suffers too", [lostSyn, checked(PORT, silent)], [OFFLOAD, OFFLOAD]],
   ["ICMP is lost too", [checked(TUNNEL, silent, hostsAnswer), lostSyn], [/^allow UDP port 4789 /]],
   ["ICMP is lost on the way back", [checked(TUNNEL, silent, { ...hostsAnswer, ...back }), lostSyn], [/^allow UDP/]],
-  ["an older agent names no interface", [checked(TCP, silent)], [/ethtool -K INTERFACE .* data path address/]],
+  ["the node names no interface", [checked(TCP, silent)], [/ethtool -K INTERFACE .* data path address/]],
   ["the port is not NSX's", [lostSyn], [/ at every boot$/], 7789],
   ["the tunnel is encrypted", [checked({ ...TCP, encryption: "wireguard" }, silent)], [/^look for a packet filter/]],
 ];

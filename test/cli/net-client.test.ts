@@ -19,9 +19,10 @@ import { entrancesOf, parseClientQuestion, requestOf } from "../../src/cli/net/c
 import { clientSteps } from "../../src/cli/net/client/steps.js";
 import { renderClientChecks, stepRow } from "../../src/cli/net/path/render.js";
 import type { Missing } from "../../src/diagnosis/missing-evidence.js";
-import { ADDRESSES_LABEL, FEATURES, FEATURES_LABEL, LOAD_BALANCER_LABEL } from "../../src/model/labels/node-labels.js";
+import { ADDRESSES_LABEL, PACKET_FILTER_LABEL } from "../../src/model/labels/node-labels.js";
 import { writeReport } from "../../src/model/status/task-report.js";
 import { snapshotOf } from "../../src/operations/snapshot/cluster-snapshot.js";
+import { AGENT_LABELS } from "../agent-labels.js";
 import { idOf, node, service, task } from "../diagnosis/sample-cluster.js";
 import { twinned } from "../wording/twinned.js";
 
@@ -34,7 +35,7 @@ interface Incident {
   readonly missing?: Missing;
   /** The node of the service's task; empty for none. */
   readonly on?: string;
-  readonly isOld?: boolean;
+  readonly lacksNftables?: boolean;
   /** The status of that task. */
   readonly message?: string;
   /** What h1 says of a second task, on h2. */
@@ -57,18 +58,25 @@ const INGRESS = Network.fromPartial({ id: "mesh", spec: { annotations: { name: "
 
 const stepsOf = await twinned(clientSteps, "src/cli/net/client/steps.ts");
 
-function check({ from = "203.0.113.7", to = "h1:8080", ways = [{}], on = "h1", labels, isOld, ...incident }: Incident) {
+function check({
+  from = "203.0.113.7",
+  to = "h1:8080",
+  ways = [{}],
+  on = "h1",
+  labels,
+  lacksNftables,
+  ...incident
+}: Incident) {
   const ports = [{ publishedPort: 8080, targetPort: 80, ...incident.port }];
   const web = service(
     "web",
     {},
     { endpoint: { ports }, spec: { annotations: { name: "web", labels }, endpoint: { ports } } },
   );
-  const features = FEATURES.filter((one) => !isOld || one !== "allow-lists").join();
   const own = {
-    [FEATURES_LABEL]: features,
+    ...AGENT_LABELS,
+    ...(lacksNftables && { [PACKET_FILTER_LABEL]: "iptables" }),
     [ADDRESSES_LABEL]: "lo=127.0.0.1,eth0=192.0.2.1,wg0=10.9.0.1",
-    [LOAD_BALANCER_LABEL]: "nftables",
   };
   const placed = [task(web, { on, message: incident.message }), task(web, { on: "h2", slot: 2 })];
   const tasks = on ? placed.slice(0, incident.remote ? 2 : 1) : [];
@@ -98,7 +106,7 @@ function check({ from = "203.0.113.7", to = "h1:8080", ways = [{}], on = "h1", l
     samples: new Map(tasks.map(({ id }) => [id, sample])),
     observations: [NodeObservation.fromPartial({ nodeId: idOf("h1"), result: { items } })],
   };
-  // The status of an older node is a sentence, which only the real code can read.
+  // A status without a report is a sentence, which only the real code can read.
   const steps = (incident.message ? clientSteps : stepsOf)(snapshot, question, entrance, answer, surroundings);
   return { request: requestOf(question, entrance), steps };
 }
@@ -121,7 +129,7 @@ const INCIDENTS: Readonly<Record<string, readonly [Incident, RegExp]>> = {
   "a family that is not listed": [{ ...list("0.0.0.0/0"), ...SIX }, /^list failed: .*-add '\[2001:db8::7\]:8080' web$/],
   "the node itself": [{ ...list("none"), from: "192.0.2.1", ways: [] }, /^$/],
   "a bad list": [list("office"), /^list failed: the allow list of web is invalid, and allows nothing: label/],
-  "a list on an older node": [{ ...list("203.0.113.7"), isOld: true }, /^port failed: .* keeps the port closed \| upgrade h1$/],
+  "a list on a node without nf_tables": [{ ...list("203.0.113.7"), lacksNftables: true }, /^port failed: .* keeps the port closed \| use a kernel with nf_tables on h1$/],
   "a node that is late": [LATE, /^route unknown: .* no answer in time \| $/],
   "a node that is late, and a stranger": [{ ...LATE, ...list("none") }, /^route unknown: .*\nlist unknown: h1 enforces the last allow list that it received, .* does not allow 203.0.113.7 on port 8080 \| $/],
   "a node that is late, and a listed client": [{ ...LATE, ...list("203.0.113.7") }, /\nlist unknown: h1 enforces .* allows 203.0.113.7 \| $/],
@@ -132,7 +140,7 @@ const INCIDENTS: Readonly<Record<string, readonly [Incident, RegExp]>> = {
   "a port on an address that the node lacks": [{ labels: { "tswarm.publish-on": "10.1.1.1:8080" } }, /^port failed: .* this node has no such address/],
   "host mode": [HOST_MODE, /^$/],
   "host mode on another node": [{ ...HOST_MODE, on: "h2" }, /^port failed: .* has no task on this node/],
-  "a task that does not listen": [{ message: `started${writeReport({ ports: SILENT }).message}`, unread: "too old" }, /^backend failed: .* 80\/tcp in 1 of 1 task/],
+  "a task that does not listen": [{ message: `started${writeReport({ ports: SILENT }).message}`, unread: "no answer" }, /^backend failed: .* 80\/tcp in 1 of 1 task/],
   "a task that has begun to listen since": [{ message: `started${writeReport({ ports: SILENT }).message}` }, /^$/],
   "a task on another node": [{ remote: {} }, /^$/],
   "a ban on the direct path only": [{ remote: {}, stopsLocal: true, ways: [{ blockedBy: "a rule" }] }, /^firewall failed: for the connections to web.1: blocked by a rule/],

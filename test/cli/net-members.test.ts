@@ -9,7 +9,6 @@ import { NodeRole, NodeStatus_State as NodeState } from "../../src/api/generated
 import { PathKind } from "../../src/api/generated/tswarm/v1/link.js";
 import type { MembersRequest } from "../../src/api/generated/tswarm/v1/members.js";
 import { LocalNodeState } from "../../src/api/generated/tswarm/v1/node.js";
-import { withOneLine } from "../one-line.js";
 import { CLUSTER, id } from "./fixtures.js";
 import { NodePeer } from "./node-peer.js";
 import { Peer, Refusal } from "./peer.js";
@@ -50,7 +49,7 @@ async function cluster(t: ExecutionContext, answers: readonly (MembersView | Ref
 }
 
 const lines = (...all: readonly string[]) => `${all.join("\n")}\n`;
-const OLDER_AGENT = new Refusal(Status.UNIMPLEMENTED, "the node's tswarm does not support it: upgrade it");
+const BUSY = new Refusal(Status.RESOURCE_EXHAUSTED, "too many concurrent requests");
 
 test("net members has nothing to remark on a healthy cluster", async (t) => {
   const peer = await cluster(t, [view([member(2)], [path(2)]), view([member(1), member(9, "left")], [path(1)])]);
@@ -71,28 +70,28 @@ test("net members names broken paths, nodes without a view, and what the views d
     view([member(1), member(4)], [path(1, "recovering", PathKind.PATH_WIREGUARD), path(3, "unreachable")]),
     view([member(1), member(2)]),
     "down",
-    OLDER_AGENT,
+    BUSY,
     view([], [path(1)], "UDP port 7946 is in use"),
     new Refusal(Status.UNAVAILABLE, "node host7 is not connected to the managers"),
   ]);
   t.deepEqual(await tsctl(peer, "net", "members"), {
     status: 0,
     stdout: lines(
-      "HOSTNAME   GOSSIP        TUNNELS",
-      "host1      1/3 alive     1/2 reachable",
-      "host2      2/3 alive     0/2 reachable",
-      "host3      2/2 alive     -",
-      "host4      down          -",
-      "host5      older agent   -",
-      "host6      off           1/1 reachable",
-      "host7      no answer     -",
+      "HOSTNAME   GOSSIP      TUNNELS",
+      "host1      1/3 alive   1/2 reachable",
+      "host2      2/3 alive   0/2 reachable",
+      "host3      2/2 alive   -",
+      "host4      down        -",
+      "host5      no answer   -",
+      "host6      off         1/1 reachable",
+      "host7      no answer   -",
     ),
     stderr: lines(
       "",
       "host3 cannot be reached from host1, host2 by UDP 4789",
       "host1 answers host2 by UDP 4788 again, but flapped: held back",
       "host4: down",
-      "host5: older tswarm without gossip and tunnel probes",
+      "host5: too many concurrent requests",
       "host6: no gossip: UDP port 7946 is in use",
       "host7: not connected to the managers",
       "host3 is suspect for host1 in gossip",
@@ -101,7 +100,7 @@ test("net members names broken paths, nodes without a view, and what the views d
     ),
   });
   t.like(await tsctl(peer, "net", "members", "host4"), { status: 1, stderr: "tsctl: node host4 is down\n" });
-  t.regex((await tsctl(peer, "net", "members", "host5")).stderr, /^tsctl: node host5 runs an older tswarm/);
+  t.regex((await tsctl(peer, "net", "members", "host5")).stderr, /^tsctl: node host5: too many/);
 });
 
 test("net members says in two sentences that one of 200 nodes is cut off", async (t) => {
@@ -120,7 +119,7 @@ test("net members says in two sentences that one of 200 nodes is cut off", async
 test("net members NODE shows one whole view, in which an invented member cannot pass for a node", async (t) => {
   const invented = { ...member(9), name: "host2\u202e", address: "\u001b[2J" };
   const paths = [path(2, "unreachable", PathKind.PATH_IPSEC), path(2)];
-  const peer = await cluster(t, [view([member(2), invented], paths), OLDER_AGENT]);
+  const peer = await cluster(t, [view([member(2), invented], paths), BUSY]);
   t.is(
     (await tsctl(peer, "net", "members", "host1")).stdout,
     lines(
@@ -140,18 +139,8 @@ test("net members NODE shows one whole view, in which an invented member cannot 
       members: [{ ...host2, port: 7946, state: "alive", ageMs: 200_000 }, { hostname: "" }],
       paths: [{ ...host2, kind: "ipsec", state: "unreachable", ageMs: 12_346 }, { kind: "vxlan" }],
     },
-    { hostname: "host2", status: "older agent" },
+    { hostname: "host2", status: "no answer" },
   ]);
-});
-
-test("net members says once that a manager is too old for it", async (t) => {
-  const unknown = new Refusal(Status.UNIMPLEMENTED, "The server does not implement the method View");
-  t.deepEqual(withOneLine(await tsctl(await cluster(t, [unknown, unknown]), "net", "members")), {
-    status: 1,
-    stdout: "",
-    stderr:
-      "tsctl: a manager runs an older tswarm, which cannot ask other nodes for their lists of peers; upgrade that manager\n",
-  });
 });
 
 test("net members shows a worker its own view, and no other", async (t) => {
@@ -182,7 +171,7 @@ test("net members knows one of Docker's nodes by its address, whatever it was ca
     member(2, "left"),
     docker("00000000000c", 1, "dead"),
   ];
-  const peer = await cluster(t, [view(members), OLDER_AGENT]);
+  const peer = await cluster(t, [view(members), BUSY]);
   peer.nodes[1] = Node.fromPartial({
     id: idOf(2),
     description: { hostname: "host2", engine: { engineVersion: "28.5.2" } },

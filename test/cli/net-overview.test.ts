@@ -164,10 +164,10 @@ const BROKEN: readonly (readonly [title: string, scene: Scene, verdict: string, 
     "web may not be reachable on host2: the firewall of port 8080/tcp could not be",
   ],
   [
-    "a list that an old node cannot apply",
-    { labels: LISTS, step: { 3: PORT.error("lacks-lists", "the node cannot apply it", "upgrade host3") } },
+    "a list that a node cannot apply",
+    { labels: LISTS, step: { 3: PORT.error("lacks-lists", "the node cannot apply it", "use another kernel") } },
     "web has a problem on host3: port 8080/tcp is closed.",
-    "upgrade host3",
+    "use another kernel",
   ],
   [
     "a list that allows nobody",
@@ -245,7 +245,7 @@ const BROKEN: readonly (readonly [title: string, scene: Scene, verdict: string, 
   ],
   [
     "a node without a report",
-    { report: { 1: "the node runs an older tswarm, which sends no report about the host" } },
+    { report: { 1: "the node runs Docker's swarm mode, which sends no report about the host" } },
     "web may not be reachable on host1: the node was not checked.",
   ],
   [
@@ -341,9 +341,9 @@ test("a destination that a node has summed up counts for each of its sandboxes",
     ports: [],
     destination: (from, to) => (from === 1 && to === 2 ? spare : {}),
   });
-  const [first, older] = evidence.observations;
+  const [first, second] = evidence.observations;
   const summary = { totals: [], destinations: first!.result!.items.map((item) => ({ item, sandboxes: 3 })) };
-  const observations = [{ ...first!, result: { ...first!.result!, items: [], summary } }, older!];
+  const observations = [{ ...first!, result: { ...first!.result!, items: [], summary } }, second!];
   const shares = overviewOf({ ...evidence, observations }).backends.map(({ share }) => share);
   t.deepEqual(shares, [0.875, 0.125]);
 });
@@ -405,11 +405,6 @@ test("refused names come with the command that allows them, and stay text", (t) 
     'web asked for "\\u001b[2J.example", which tswarm.allow-to does not list.',
     "  That is not a valid host name, so look at the program's settings.",
   ]);
-});
-
-test("a node that counts refusals without remembering them is named", (t) => {
-  const lists = [{ serviceId: WEB_ID, label: "tswarm.allow-to", connections: 7 }];
-  t.regex(shown({ labels: LISTS, refusals: { 2: { lists } } }), /public \(7 refused; tswarm on host2 is too old/);
 });
 
 test("a node that does not answer may have an earlier list", (t) => {

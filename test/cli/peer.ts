@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Server, type ServerCredentials, type ServerUnaryCall, type sendUnaryData, status } from "@grpc/grpc-js";
+import type { CallRefusal } from "../../src/api/call-refusal.js";
 import { CAService } from "../../src/api/generated/docker/swarmkit/v1/ca.js";
 import {
   ControlService,
@@ -22,21 +23,24 @@ import {
 import { TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { TaskAccessService } from "../../src/api/generated/tswarm/v1/access.js";
 import { BackupsService } from "../../src/api/generated/tswarm/v1/backups.js";
+import { ClusterImagesService } from "../../src/api/generated/tswarm/v1/cluster_images.js";
 import { NodeDepartureService } from "../../src/api/generated/tswarm/v1/departure.js";
 import { DrainsService } from "../../src/api/generated/tswarm/v1/drains.js";
+import { HistoryService } from "../../src/api/generated/tswarm/v1/history.js";
 import { ImageAccessService, NodeImage } from "../../src/api/generated/tswarm/v1/images.js";
 import { IngressService } from "../../src/api/generated/tswarm/v1/ingress.js";
 import { InspectorService, type NodeObservation } from "../../src/api/generated/tswarm/v1/link.js";
 import { LocalManagerService, ManagerStatusResponse } from "../../src/api/generated/tswarm/v1/manager.js";
 import { NodeMembersService } from "../../src/api/generated/tswarm/v1/members.js";
 import { NotificationsService } from "../../src/api/generated/tswarm/v1/notifications.js";
-import { PlannerService } from "../../src/api/generated/tswarm/v1/planner.js";
+import { CheckChangesResponse, PlannerService } from "../../src/api/generated/tswarm/v1/planner.js";
 import { ProjectVariablesService } from "../../src/api/generated/tswarm/v1/project_variables.js";
 import { RestoresService } from "../../src/api/generated/tswarm/v1/restores.js";
 import { SchedulesService } from "../../src/api/generated/tswarm/v1/schedules.js";
 import { SilencesService } from "../../src/api/generated/tswarm/v1/silences.js";
 import { VolumePinsService } from "../../src/api/generated/tswarm/v1/volume_pins.js";
 import { NodeVolume, VolumeAccessService } from "../../src/api/generated/tswarm/v1/volumes.js";
+import { failureStatus } from "../../src/rpc/status-error.js";
 import { selfSignedCertificate } from "../../src/security/pki/self-signed.js";
 import { serverCredentials } from "../../src/security/transport.js";
 import { listen } from "../rpc/listen.js";
@@ -46,6 +50,7 @@ export class Refusal extends Error {
   constructor(
     readonly code: status,
     message: string,
+    readonly refusal?: CallRefusal,
   ) {
     super(message);
   }
@@ -121,6 +126,9 @@ export class Peer {
         Object.fromEntries(names.map((name) => [name, peer.#handler(name)])) as never,
       );
     }
+    // Its methods have the names of those for a node's images.
+    server.addService(ClusterImagesService as never, { list: peer.#handler("listClusterImages") } as never);
+    server.addService(HistoryService as never, { recordAccess: peer.#handler("recordAccess") } as never);
     await listen(server, `unix:${socket}`, selfMadeCredentials());
     return peer;
   }
@@ -149,7 +157,7 @@ export class Peer {
       try {
         answer(null, handler(call.request));
       } catch (error) {
-        if (error instanceof Refusal) answer({ code: error.code, details: error.message });
+        if (error instanceof Refusal) answer(failureStatus(error));
         else answer({ code: status.INTERNAL, details: String(error) });
       }
     };
@@ -238,6 +246,9 @@ export class Peer {
       this.configs = this.configs.filter(({ id }) => id !== configId);
       return {};
     },
+    checkChanges: () => CheckChangesResponse.fromPartial({ routes: {} }),
+    listClusterImages: () => ({ images: [] }),
+    recordAccess: () => ({}),
     observe: () => ({ nodes: this.observations }),
     listClusters: (request: Filtered) => ({
       clusters: this.clusters.filter((cluster) => fits(request, cluster.id, cluster.spec?.annotations?.name ?? "")),

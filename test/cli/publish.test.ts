@@ -9,6 +9,7 @@ import { draftService } from "../../src/cli/service/spec/create.js";
 import { readServiceUpdate } from "../../src/cli/service/spec/update.js";
 import { formatPorts } from "../../src/cli/values/port.js";
 import { restrictionOf } from "../../src/model/ports/publish-label.js";
+import { AGENT_LABELS } from "../agent-labels.js";
 
 const created = (...publish: readonly string[]) => draftService({ name: "db", publish }, ["server"], {}).spec;
 const shown = (spec: ServiceSpec) => formatPorts(spec.endpoint!.ports, restrictionOf(spec).addressesOf).join(" ");
@@ -60,7 +61,7 @@ test("--publish-add and --publish-rm keep the label in step, and open nothing un
 
 test("nodes without the address are named", (t) => {
   const node = (hostname: string, addresses?: string) => {
-    const labels = addresses ? { "tswarm.features": "publish-address", "tswarm.addresses": addresses } : {};
+    const labels = addresses ? { ...AGENT_LABELS, "tswarm.addresses": addresses } : {};
     return Node.fromPartial({ description: { hostname, engine: { labels } } });
   };
   const nodes = [node("h1", "eth0=10.0.0.1,lo=127.0.0.1"), node("h2", "eth0=10.9.0.1"), node("h3")];
@@ -70,7 +71,7 @@ test("nodes without the address are named", (t) => {
   ]);
   t.deepEqual(closedPortWarnings({ nodes, services: [Service.fromPartial({ spec })], networks: [], tasks: [] }), [
     "db is not published on node h2: no address matches 10.0.0.0/24, wg0",
-    "db is not published on node h3: 10.0.0.0/24, wg0 needs this release of tswarm",
+    "db is not published on node h3: 10.0.0.0/24, wg0 needs tswarm instead of Docker",
   ]);
 });
 
@@ -84,7 +85,6 @@ test("a leader that cannot restrict ports is named", (t) => {
     warnings({ engineVersion: "29.7.2" }),
     "the service's ports may be open on all addresses instead of only the named ones, because the leader, h1, runs Docker",
   );
-  t.regex(warnings({ engineVersion: "0.1.0" })!, /h1, runs an earlier release of tswarm$/);
-  t.is(warnings({ engineVersion: "0.1.0" }, "80:80"), undefined);
-  t.is(warnings({ labels: { "tswarm.features": "publish-address" } }), undefined);
+  t.is(warnings({ engineVersion: "29.7.2" }, "80:80"), undefined);
+  t.is(warnings({ labels: AGENT_LABELS }), undefined);
 });

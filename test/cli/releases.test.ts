@@ -253,12 +253,15 @@ test("what ran before the first release can be restored, and half a rollback is 
   t.deepEqual(images(), ["web:0", "worker:0"]);
 });
 
-test("a manager without releases is named as the reason", async (t) => {
+test("Docker's leader, which has no releases, is named as the reason", async (t) => {
   const peer = await Peer.start();
   t.teardown(() => peer.stop());
   for (const command of ["history", "rollback"]) {
     const { status, stderr } = await execute(["-s", peer.socket, "stack", command, "shop"]);
     t.is(status, 1);
-    t.regex(oneLine(stderr), /^tsctl: .* does not record the deployments of stacks; upgrade all managers first\n$/);
+    t.regex(
+      oneLine(stderr),
+      /^tsctl: .* does not record the deployments of stacks; run "tsctl migrate host" on all managers first\n$/,
+    );
   }
 });

@@ -22,8 +22,8 @@ import { parseEnv, parseLabels } from "../../src/cli/values/pair.js";
 import {
   formatPort,
   formatPorts,
+  parseAskedPorts,
   parsePortSelector,
-  parsePublish,
   refuseDuplicatePorts,
 } from "../../src/cli/values/port.js";
 import {
@@ -36,6 +36,7 @@ import {
   parseSpread,
   parseUser,
 } from "../../src/cli/values/text.js";
+import { withoutAddress } from "../../src/model/ports/ports.js";
 import { forAll } from "../for-all.js";
 
 /** Defines a parser's test from a table of valid inputs with their results, and a list of invalid ones. */
@@ -170,9 +171,11 @@ const port = (publishedPort: number, targetPort: number, protocol = 0, publishMo
   publishMode,
 });
 
+const parsePorts = (text: string, flag: string) => parseAskedPorts(text, flag).map(withoutAddress);
+
 accepts(
   "published ports, short and long",
-  parsePublish,
+  parsePorts,
   [
     ["8080:80", [port(8080, 80)]],
     ["80", [port(0, 80)]],
@@ -194,7 +197,6 @@ accepts(
     "65536:80",
     "8080:",
     ":80",
-    "127.0.0.1:8080:80",
     "8080:80/icmp",
     "8080:80/tcp/udp",
     "8080-8081:80",
@@ -408,7 +410,7 @@ test("amounts are written for people", (t) => {
 
 test("ports that follow each other are shown as a range", (t) => {
   const ports = ["8080-8082:80-82", "9000:90", "9001:80", "53:53/udp", "8083:83"].flatMap((text) =>
-    parsePublish(text, "--publish"),
+    parsePorts(text, "--publish"),
   );
   t.deepEqual(formatPorts(ports), ["*:8080-8083->80-83/tcp", "*:9000->90/tcp", "*:9001->80/tcp", "*:53->53/udp"]);
 });

@@ -176,7 +176,7 @@ test("--move-volumes leaves a member that could only join a sibling, says so, an
   const { peer } = t.context;
   script(t, { phase: Phase.DONE });
   peer.overrides.set("startMove", () => {
-    throw new Refusal(status.FAILED_PRECONDITION, `${SHARES_A_NODE} (node host2 has db.2)`);
+    throw new Refusal(status.FAILED_PRECONDITION, `${SHARES_A_NODE} (node host2 has db.2)`, { kind: "sibling-node" });
   });
   t.deepEqual(withOneLine(await drain(t)), {
     status: 0,
@@ -208,7 +208,7 @@ test("under a leader that cannot plan, retire says so, and does not drain a memb
   script(t)[0]!.nodeId = HOST2.id;
   peer.overrides.set("leave", () => ({}));
   peer.overrides.set("startMove", () => {
-    throw new Refusal(status.FAILED_PRECONDITION, `${SHARES_A_NODE} (node host1 has db.2)`);
+    throw new Refusal(status.FAILED_PRECONDITION, `${SHARES_A_NODE} (node host1 has db.2)`, { kind: "sibling-node" });
   });
   const outcome = await tsctl(peer, "node", "retire", "host2");
   t.is(outcome.status, 1);

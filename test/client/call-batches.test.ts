@@ -43,11 +43,10 @@ interface Bed {
   get(configId: string, timeoutMs?: number): Promise<string>;
 }
 
-/** A manager's control socket with one method. @param knowsBatches false for a manager of an earlier version */
+/** A manager's control socket with one method. */
 async function bed(
   { directory, stop }: { readonly directory: string; readonly stop: (() => void)[] },
   getConfig: GetConfig,
-  knowsBatches = true,
 ): Promise<Bed> {
   const path = join(directory, "control.sock");
   const server = new Server({ interceptors: [localAdmission(path, () => undefined)] });
@@ -56,18 +55,16 @@ async function bed(
     implementation: { getConfig: getConfig as never },
   };
   server.addService(service.definition, service.implementation);
-  if (knowsBatches) {
-    // Requests of batches are bytes, which a manager's own handlers decode.
-    const decoding: GetConfig = (call, answer) => {
-      call.request = ControlService.getConfig.requestDeserialize(call.request as unknown as Buffer);
-      getConfig(call, answer);
-    };
-    const batched = { ...service, implementation: { getConfig: decoding as never } };
-    server.addService(
-      CallBatchesService,
-      callBatches([batched], () => undefined),
-    );
-  }
+  // Requests of batches are bytes, which a manager's own handlers decode.
+  const decoding: GetConfig = (call, answer) => {
+    call.request = ControlService.getConfig.requestDeserialize(call.request as unknown as Buffer);
+    getConfig(call, answer);
+  };
+  const batched = { ...service, implementation: { getConfig: decoding as never } };
+  server.addService(
+    CallBatchesService,
+    callBatches([batched], () => undefined),
+  );
   const subject = { organizationalUnit: "test", commonName: "test", dnsNames: [] };
   const credentials = serverCredentials(selfSignedCertificate(subject, Date.now()));
   await listen(server, `unix:${path}`, credentials);
@@ -101,20 +98,17 @@ const answering: GetConfig = ({ request }, answer) => {
   else setTimeout(() => answer(null, config(configId), trailer), configId === "late" ? 50 : 0);
 };
 
-for (const knowsBatches of [true, false]) {
-  const whom = knowsBatches ? "a manager" : "a manager that knows no batches";
-  test(`each call to ${whom} has its own answer or error`, async (t) => {
-    const { get } = await bed(t.context, answering, knowsBatches);
-    const ids = Array.from({ length: 300 }, (_, at) => `c${at}`);
-    const refused = t.throwsAsync(get("none"), { instanceOf: CallFailure, message: "no such thing: ✗" });
-    const answers = await Promise.all(["late", ...ids].map((id) => get(id)));
-    t.deepEqual(
-      answers,
-      ["late", ...ids].map((id) => `${id} seen ${id}`),
-    );
-    t.is((await refused)?.code as unknown, status.NOT_FOUND);
-  });
-}
+test("each call has its own answer or error", async (t) => {
+  const { get } = await bed(t.context, answering);
+  const ids = Array.from({ length: 300 }, (_, at) => `c${at}`);
+  const refused = t.throwsAsync(get("none"), { instanceOf: CallFailure, message: "no such thing: ✗" });
+  const answers = await Promise.all(["late", ...ids].map((id) => get(id)));
+  t.deepEqual(
+    answers,
+    ["late", ...ids].map((id) => `${id} seen ${id}`),
+  );
+  t.is((await refused)?.code as unknown, status.NOT_FOUND);
+});
 
 test("handlers see the caller of the stream, and the method of the call", async (t) => {
   let context: CallContext | undefined;

@@ -105,13 +105,13 @@ for (const [keys, what, effect, would] of [
 }
 
 test.serial(
-  "an older tsctl cannot take a sidecar out of its VPN, except by a rollback or its own undoing",
+  "a client of the Control API cannot take a sidecar out of its VPN, except by a rollback or its own undoing",
   async (t) => {
     const { cluster, deploy, tsctl, service, openings } = await start(t);
     await tsctl(await deploy(stack()));
     const { id, spec, specVersion: restoredSpecVersion } = service("app");
     await tsctl(`${await deploy(stack(SIDECAR))} --apply-ignored-keys`);
-    const message = /still sets network_mode, your tsctl is too old/;
+    const message = /still sets network_mode, your client has ignored it/;
     const dryRun = CheckChangesRequest.fromPartial({ services: [{ id, spec }] });
     t.regex((await cluster.call(PlannerService.checkChanges, dryRun)).refusals[0]?.reason ?? "", message);
     await t.throwsAsync(

@@ -1,9 +1,7 @@
 /** Tests which address of a node advice gives to visitors. */
 import test from "ava";
 import { Node } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
-import { labelFaults } from "../../src/model/labels/label-faults.js";
-import { LABEL_NAMES } from "../../src/model/labels/label-names.js";
-import { PUBLIC_ADDRESS_LABEL, setAddressCommand, visitorAddress } from "../../src/model/network/visitor-address.js";
+import { setAddressCommand, visitorAddress } from "../../src/model/network/visitor-address.js";
 import { addressedNode, type NodeAddresses } from "./addressed-node.js";
 
 const CASES: Readonly<Record<string, readonly [NodeAddresses, string | undefined]>> = {
@@ -19,7 +17,7 @@ const CASES: Readonly<Record<string, readonly [NodeAddresses, string | undefined
   "IPv6 alone": [{ own: "fd00::1", links: "eth0=100.64.0.1,eth0=2001:db8::1" }, "2001:db8::1"],
   "a label": [{ label: "203.0.113.9", links: "eth0=203.0.113.1" }, "203.0.113.9"],
   "a private label": [{ label: "10.88.0.11" }, "10.88.0.11"],
-  "a label that only an older manager takes": [{ label: "ADDRESS", links: "eth0=203.0.113.1" }, "203.0.113.1"],
+  "a label that only Docker's leader takes": [{ label: "ADDRESS", links: "eth0=203.0.113.1" }, "203.0.113.1"],
 };
 
 for (const [title, [addresses, expected]] of Object.entries(CASES))
@@ -28,11 +26,6 @@ for (const [title, [addresses, expected]] of Object.entries(CASES))
 test("a node of Docker has only the address at which the manager sees it", (t) => {
   const found = ["203.0.113.1", "10.0.0.1", ""].map((addr) => visitorAddress(Node.fromPartial({ status: { addr } })));
   t.deepEqual(found, ["203.0.113.1", undefined, undefined]);
-});
-
-test("a manager that does not know the label accepts it", (t) => {
-  const older = LABEL_NAMES.filter(({ name }) => name !== PUBLIC_ADDRESS_LABEL);
-  t.like(labelFaults([["node", PUBLIC_ADDRESS_LABEL, "203.0.113.1"]], [], older), [{ isRefused: false }]);
 });
 
 test("the command names a node by its ID if its name is unsafe or ambiguous", (t) => {

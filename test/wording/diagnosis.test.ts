@@ -45,7 +45,7 @@ function inStack(objects: ClusterObjects): ClusterObjects {
   return { ...objects, services };
 }
 
-/** The fixtures have the statuses of an older version. This adds the data that the present one writes. */
+/** The fixtures have statuses without reports, as Docker writes them. This adds the data that tswarm writes. */
 function withReports(objects: ClusterObjects): ClusterObjects {
   const { tasks = [], services = [], nodes = [], pins } = objects;
   for (const { status } of tasks) {

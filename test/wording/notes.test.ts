@@ -2,18 +2,12 @@
 import { status } from "@grpc/grpc-js";
 import test from "ava";
 import { ClusterImage } from "../../src/api/generated/tswarm/v1/cluster_images.js";
-import { UnmetRoute } from "../../src/api/generated/tswarm/v1/ingress.js";
 import { imageProblems } from "../../src/diagnosis/cluster/image-problems.js";
 import { findProblems } from "../../src/diagnosis/find-problems.js";
 import { FEATURES } from "../../src/manager/features.js";
 import { ENGINE_PROBLEM_LABEL } from "../../src/model/labels/node-labels.js";
 import { readNodeNotes } from "../../src/model/status/node-notes.js";
-import {
-  engineProblemKind,
-  readClosedReason,
-  readUnmetClaim,
-  wasCanceled,
-} from "../../src/model/status/sentence-facts.js";
+import { engineProblemKind, wasCanceled } from "../../src/model/status/sentence-facts.js";
 import { snapshotOf } from "../../src/operations/snapshot/cluster-snapshot.js";
 import { NOW_MS, node as sampleNode } from "../diagnosis/sample-cluster.js";
 import { enabled, proxyWorld, putSettings, routedService } from "../manager/ingress/proxy-world.js";
@@ -42,10 +36,9 @@ test("a closed route and a missing fallback are told apart", async (t) => {
     tx.create("service", routedService("a", { "tswarm.http.host": "a.test", "tswarm.http.policy": "sso" }));
     tx.create("service", routedService("b", { "tswarm.http.host": "b.test", "tswarm.http.fallback": "gone" }));
   });
-  const { routes, unmet: claims } = store.view(code.routeTable);
-  const unmet = claims.map((one) => UnmetRoute.fromPartial({ hasRemedy: false, ...one }));
-  t.like(unmet.map(readUnmetClaim), [{ isClosed: true }, { isClosed: false, hasRemedy: true }]);
-  t.regex(readClosedReason(routes[0]!.shares[0]!.rules!.closedBecause, unmet).command ?? "", / sso /);
+  const { unmet } = store.view(code.routeTable);
+  t.like(unmet, [{}, { closure: undefined, hasRemedy: true }]);
+  t.regex(unmet[0]?.closure?.command ?? "", / sso /);
 });
 
 test("a clone, a broken path and a restart are told apart in a node's status", async (t) => {

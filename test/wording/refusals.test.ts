@@ -55,7 +55,7 @@ test("the leader's refusal of a move, and the waits that it foresees, keep their
   const request = { serviceId: "", spec: code.specOf("both", { volumes: ["data1", "data2"] }) };
   const answer = await code.checkService(code.writeContext(world.store, "a"), request, world.volumes.surveyor);
   t.deepEqual(
-    code.foreseenWaits(answer).map(({ kind }) => kind),
+    answer.waits?.all.map(({ kind }) => kind),
     ["missing", "split"],
   );
 });

@@ -35,12 +35,12 @@ async function waitingTasks(t: ExecutionContext, { VolumeWorld }: typeof real): 
 
 test("no decision depends on the words for why a task waits", async (t) => {
   const decide = (task: Task) => holdOf(task)?.kind ?? taskRefusal(task.status).kind;
-  const older = (await waitingTasks(t, real)).map((task) => ({
+  const stored = (await waitingTasks(t, real)).map((task) => ({
     ...task,
     status: { ...task.status!, report: undefined },
   }));
   const nonsense = await waitingTasks(t, await garbled("test/manager/volumes/volume-world.ts"));
-  for (const tasks of [older, nonsense]) {
+  for (const tasks of [stored, nonsense]) {
     t.deepEqual(tasks.map(decide), ["predecessor", "no-ingress", "misfit", "no-node"]);
     t.like(slotReason(tasks[0]!, undefined), { reasonKind: "hold", isAdvice: true });
   }

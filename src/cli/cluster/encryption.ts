@@ -4,12 +4,11 @@ import { encryptionOf } from "../../model/encryption/network-encryption.js";
 import { nodeLocalDriver } from "../../model/network/node-local-networks.js";
 import { nameList } from "../../operations/name-list.js";
 import { listNetworks, listNodes, networkName } from "../../operations/objects.js";
-import { CommandError } from "../failure.js";
 import type { Invocation } from "../invocation.js";
 import { encryptionGap } from "../network/encryption-gap.js";
 import { printWarnings } from "../render/warnings.js";
 
-/** @param isNew whether the cluster was just created with the setting @throws CommandError when an older tswarmd has ignored it then */
+/** @param isNew whether the cluster was just created with the setting */
 export async function reportEncryption(
   invocation: Invocation,
   setting: EncryptionDefault,
@@ -21,11 +20,6 @@ export async function reportEncryption(
   const clear = networks
     .filter((network) => nodeLocalDriver(network) === undefined && !encryptionOf(network.spec?.driverConfig?.options))
     .map(networkName);
-  if (isNew && clear.length > 0) {
-    throw new CommandError(
-      'the cluster was created without network encryption, because tswarmd is too old for --network-encryption; to start over, run "tsctl leave --force", upgrade tswarmd, and create the cluster again',
-    );
-  }
   const gap = encryptionGap(setting, isNew, nodes, isNew ? "the ingress network" : "new networks");
   printWarnings(invocation.terminal, [
     ...(gap ? [gap] : []),

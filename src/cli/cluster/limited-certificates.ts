@@ -6,10 +6,9 @@ import {
 } from "../../api/generated/tswarm/v1/client.js";
 import { serviceHostAccess } from "../../model/images/image-change.js";
 import { type ClientLimit, isWithin } from "../../model/labels/client-labels.js";
-import { type Connection, unlessStatus } from "../../operations/connection.js";
+import type { Connection } from "../../operations/connection.js";
 import { listNetworks, listServices, serviceName } from "../../operations/objects.js";
-import { Status } from "../../operations/rpc-status.js";
-import { CommandError, UsageError } from "../failure.js";
+import { UsageError } from "../failure.js";
 import { type FlagReader, nonEmpty } from "../flag-reader.js";
 
 /** @returns undefined without `--service` and `--stack` @throws UsageError */
@@ -26,16 +25,13 @@ export function readLimit(flags: FlagReader): ClientLimit | undefined {
 }
 
 /** @throws ClientError */
-export async function issueLimited(
+export function issueLimited(
   connection: Connection,
   request: IssueClientCertificateRequest,
   { kind, names }: ClientLimit,
 ): Promise<IssueClientCertificateResponse> {
   const limit = kind === "stack" ? { stack: names[0]!, services: [] } : { stack: "", services: [...names] };
-  const call = connection.call(ClientCertificatesService.issueLimited, { ...request, ...limit });
-  const made = await unlessStatus(Status.UNIMPLEMENTED, call);
-  if (!made) throw new CommandError(`--${kind} needs this release of tswarm on the managers; upgrade them first`);
-  return made;
+  return connection.call(ClientCertificatesService.issueLimited, { ...request, ...limit });
 }
 
 /** Names what the certificate will not be able to deploy. */

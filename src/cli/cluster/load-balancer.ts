@@ -5,8 +5,6 @@ import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.j
 import { NodeRole, NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import {
   CLUSTER_CHOICE_LABEL,
-  type Feature,
-  hasFeature,
   isDockerNode,
   LOAD_BALANCER_LABEL,
   LOAD_BALANCER_PROBLEM_LABEL,
@@ -39,11 +37,10 @@ export function assessSwitch(nodes: readonly Node[], choice: DriverChoice): Swit
     const driver = labels[LOAD_BALANCER_LABEL];
     // A node without the label has never registered, or is Docker's.
     if (driver === undefined) continue;
-    const isOlder = !hasFeature(node.description, "load-balancing");
-    const hasHeard = isOlder || (labels[CLUSTER_CHOICE_LABEL] ?? "auto") === choice;
+    const hasHeard = (labels[CLUSTER_CHOICE_LABEL] ?? "auto") === choice;
     const isAsChosen = choice === "auto" ? hasHeard : driver === choice;
     if (isAsChosen) continue;
-    const reason = isOlder ? "its tswarm is older" : (labels[LOAD_BALANCER_PROBLEM_LABEL] ?? "no reason given");
+    const reason = labels[LOAD_BALANCER_PROBLEM_LABEL] ?? "no reason given";
     if (node.status?.state === NodeState.DOWN) progress.absent.push([name, "down"]);
     else if (hasHeard) progress.differing.push([name, `${driver}: ${reason}`]);
     else progress.pending.push([name, "no answer yet"]);
@@ -63,28 +60,16 @@ export function loadBalancerText(nodes: readonly Node[], choice: DriverChoice): 
   return others.length === 0 ? choice : `${choice}, but not on ${remarksText(others)}`;
 }
 
-/**
- * Refuses a setting while there are older managers. A leader of this release does so itself, but an older one would store it without any effect.
- * @throws CommandError
- */
-export async function requireNewManagers(
-  connection: Connection,
-  what: string,
-  feature: Feature = "load-balancing",
-): Promise<void> {
-  const older = (await listNodes(connection)).filter(
-    ({ role, description }) => role === NodeRole.MANAGER && description && !hasFeature(description, feature),
+/** Refuses a setting while some managers are Docker's, which would store it without any effect. @throws CommandError */
+export async function requireTswarmManagers(connection: Connection, what: string): Promise<void> {
+  const dockers = (await listNodes(connection)).filter(
+    ({ role, description }) => role === NodeRole.MANAGER && isDockerNode(description),
   );
-  if (older.length === 0) return;
-  const dockers = older.filter(({ description }) => isDockerNode(description));
-  if (dockers.length > 0) {
-    const where = visible(hostnamesText(dockers));
-    throw new CommandError(
-      `${what} needs tswarm on all managers, but Docker Swarm still runs on ${where}; run "tsctl migrate host" there first`,
-    );
-  }
-  const names = visible(older.map(nodeName).sort().join(", "));
-  throw new CommandError(`${what} needs this release of tswarm on all managers; upgrade ${names} first`);
+  if (dockers.length === 0) return;
+  const where = visible(hostnamesText(dockers));
+  throw new CommandError(
+    `${what} needs tswarm on all managers, but Docker Swarm still runs on ${where}; run "tsctl migrate host" there first`,
+  );
 }
 
 /** Refuses a change of a service's algorithm in the same way. @throws CommandError */
@@ -95,7 +80,7 @@ export async function checkAlgorithmSupport(
 ): Promise<void> {
   const algorithm = algorithmOf(spec);
   if (algorithm === "round-robin" || algorithm === algorithmOf(before)) return;
-  await requireNewManagers(connection, `the algorithm ${algorithm}`);
+  await requireTswarmManagers(connection, `the algorithm ${algorithm}`);
 }
 
 /** Waits until all nodes that are not down have reported on the choice. @throws CommandError when one of them does not use it */

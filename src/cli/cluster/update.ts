@@ -18,7 +18,7 @@ import { oneOf } from "../values/amount.js";
 import { changeCluster } from "./change.js";
 import { reportEncryption } from "./encryption.js";
 import { hasAutolock } from "./list.js";
-import { requireNewManagers, waitForSwitch } from "./load-balancer.js";
+import { requireTswarmManagers, waitForSwitch } from "./load-balancer.js";
 import { fetchUnlockKey, SAVE_UNLOCK_KEY, unlockAdvice, warnOfUnseenKey } from "./unlock-key.js";
 
 /** Implements `tsctl update`. */
@@ -26,10 +26,10 @@ export const updateCluster: Action = async (invocation) => {
   const settings = readSettings(invocation.flags);
   const connection = await invocation.connect();
   const { loadBalancer, networkEncryption = "none", internalDns = "auto" } = settings;
-  if (networkEncryption !== "none") await requireNewManagers(connection, "--network-encryption", "default-encryption");
-  if (loadBalancer && loadBalancer !== "auto") await requireNewManagers(connection, "--load-balancer");
-  if (settings.ipv6Egress === "true") await requireNewManagers(connection, "--ipv6-egress", "ipv6-egress");
-  if (internalDns !== "auto") await requireNewManagers(connection, "--internal-dns", "internal-dns");
+  if (networkEncryption !== "none") await requireTswarmManagers(connection, "--network-encryption");
+  if (loadBalancer && loadBalancer !== "auto") await requireTswarmManagers(connection, "--load-balancer");
+  if (settings.ipv6Egress === "true") await requireTswarmManagers(connection, "--ipv6-egress");
+  if (internalDns !== "auto") await requireTswarmManagers(connection, "--internal-dns");
   const { terminal } = invocation;
   const change = changeCluster(connection, (spec) => withSettings(spec, settings));
   const { before, after } = await (settings.autolock ? warnOfUnseenKey(terminal, change) : change);

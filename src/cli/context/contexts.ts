@@ -9,16 +9,16 @@ import { UsageError } from "../failure.js";
 export interface Context {
   /** The address, as it is given to --socket. */
   readonly socket: string;
-  /** The addresses of further managers, which are tried in this order. Earlier releases ignore them. */
+  /** The addresses of further managers, which are tried in this order. */
   readonly fallbacks?: readonly string[];
   /**
    * The addresses that the cluster has reported for its managers, which are tried after the typed ones. Only a context
-   * with a certificate has them, since its root certificates verify the server. Releases up to 0.6.0 ignore them.
+   * with a certificate has them, since its root certificates verify the server.
    */
   readonly learned?: readonly string[];
   /** The SSH addresses of the cluster's hosts, workers too, by the IDs of their nodes. `tsctl upgrade` logs in there. */
   readonly nodes?: Readonly<Record<string, string>>;
-  /** The paths of the private keys for SSH, by the hosts' SSH addresses. Releases up to 0.6.0 ignore them. */
+  /** The paths of the private keys for SSH, by the hosts' SSH addresses. */
   readonly identityFiles?: Readonly<Record<string, readonly string[]>>;
   /** A key, its certificate and the root certificates of the managers, as PEM; absent for sockets of this host. */
   readonly certificate?: string;

@@ -31,7 +31,6 @@ function contextFor(text: string, certificate: string | undefined): Context {
       '--certificate is required for a remote manager; to create a certificate, log in to a manager and run "tsctl cluster client-certificate NAME"',
     );
   }
-  // Earlier releases read only the first address of a context, and fail at a list there.
   const [socket = "", ...fallbacks] = address.kind === "tcp" ? text.split(",") : [text];
   return { socket, ...(fallbacks.length > 0 && { fallbacks }), ...(certificate !== undefined && { certificate }) };
 }

@@ -212,7 +212,7 @@ export function checkConntrack(connections: TrackedConnections | undefined): Fin
 
 /**
  * Lets the daemon run the checks, since as a systemd unit it may have fewer privileges than root.
- * @returns undefined when the daemon cannot be asked, or is of an older version
+ * @returns undefined when the daemon cannot be asked
  */
 async function probeByDaemon(invocation: Invocation): Promise<Check[] | undefined> {
   const call = invocation.connectNode().then((daemon) => daemon.call(LocalNodeService.probeHost, {}, PROBE_TIMEOUT_MS));

@@ -2,18 +2,14 @@
 import { LocalNodeService } from "../../api/generated/tswarm/v1/node.js";
 import { about, type Finding } from "../../model/findings/finding.js";
 import { CHOOSE_GATEWAY, describeGatewayClashes } from "../../model/network/gateway-subnet.js";
-import { unlessStatus } from "../../operations/connection.js";
 import { ClientError } from "../../operations/failure.js";
-import { Status } from "../../operations/rpc-status.js";
 import type { Invocation } from "../invocation.js";
 
-/** @returns nothing for a daemon of an older version */
 export async function checkGateway(invocation: Invocation): Promise<readonly Finding[]> {
   const { ok, unknown, warning } = about("gateway subnet");
   try {
     const daemon = await invocation.connectNode();
-    const status = await unlessStatus(Status.UNIMPLEMENTED, daemon.call(LocalNodeService.getGateway, {}));
-    if (!status) return [];
+    const status = await daemon.call(LocalNodeService.getGateway, {});
     const { subnet, clashes } = status;
     if (subnet === "")
       return [

@@ -4,9 +4,7 @@ import type { NodeInfoResponse } from "../../api/generated/tswarm/v1/node.js";
 import { about, type Finding, say } from "../../model/findings/finding.js";
 import { GOSSIP_PORT, WITHOUT_GOSSIP } from "../../model/network/gossip-port.js";
 import { localSockets } from "../../model/nodes/local-sockets.js";
-import { hasStatus } from "../../operations/connection.js";
 import { ClientError } from "../../operations/failure.js";
-import { Status } from "../../operations/rpc-status.js";
 import type { Invocation } from "../invocation.js";
 import { type PortHolder, portHolders, processAt } from "./security/processes.js";
 
@@ -29,8 +27,6 @@ export async function checkGossip(
   try {
     findings.unshift(isSwarmHost && !info?.nodeId ? NOT_MIGRATED : await checkPort(invocation, info));
   } catch (error) {
-    // An older daemon does not gossip, and needs no port.
-    if (hasStatus(error, Status.UNIMPLEMENTED)) return [];
     if (!(error instanceof ClientError)) throw error;
     findings.unshift(PORT.unknown("no-answer", error.message));
   }

@@ -1,10 +1,7 @@
 /** Implements `tsctl doctor --node`: the node runs the checks, and a manager passes the call on. */
 import { NodeReportsService } from "../../api/generated/tswarm/v1/node_reports.js";
-import { onHost } from "../../diagnosis/wording.js";
-import { unlessStatus } from "../../operations/connection.js";
-import { findNode, nodeName } from "../../operations/objects.js";
-import { Status } from "../../operations/rpc-status.js";
-import { CommandError, ExitCode } from "../failure.js";
+import { findNode } from "../../operations/objects.js";
+import { ExitCode } from "../failure.js";
 import type { Invocation } from "../invocation.js";
 import { printJson } from "../render/list.js";
 import { visible } from "../render/table.js";
@@ -19,14 +16,7 @@ export async function remoteDoctor(invocation: Invocation, name: string, nodeAdd
   const asJson = invocation.settings.format === "json";
   const isVerbose = invocation.flags.verbose === true;
   const request = { nodeId: node.id, asJson, isVerbose, nodeAddresses: [...nodeAddresses] };
-  const call = connection.call(NodeReportsService.doctor, request, TIMEOUT_MS);
-  const answer = await unlessStatus(Status.UNIMPLEMENTED, call);
-  if (!answer) {
-    const command = onHost(node, "tsctl doctor");
-    throw new CommandError(
-      `cannot check ${nodeName(node)} from here; that node or a manager runs a tswarm that is too old for --node; to check on the host, run "${command}"`,
-    );
-  }
+  const answer = await connection.call(NodeReportsService.doctor, request, TIMEOUT_MS);
   // A node must not control the terminal.
   const lines = answer.output.split("\n").map((line) => visible(line));
   if (asJson) printJson(invocation, JSON.parse(answer.output));

@@ -1,12 +1,10 @@
 /** Asks nodes about their images. A node that does not answer does not affect the others. */
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { NodeImage } from "../../api/generated/tswarm/v1/images.js";
-import { hasFeature, isDockerNode } from "../../model/labels/node-labels.js";
-import { hasStatus } from "../../operations/connection.js";
+import { isDockerNode } from "../../model/labels/node-labels.js";
 import { ClientError } from "../../operations/failure.js";
 import { askEachNode, type NodeLocation } from "../../operations/nodes/ask-each-node.js";
 import { byName } from "../../operations/objects.js";
-import { Status } from "../../operations/rpc-status.js";
 
 export interface LocatedImage extends NodeImage, NodeLocation {}
 
@@ -45,21 +43,10 @@ export async function askNodes(
   return { images, problems: problems.sort(byName), answered };
 }
 
-/** Calls one node. @throws ClientError, also when the node or a manager is too old */
+/** Calls one node. @throws ClientError, also for Docker's nodes */
 async function ask(node: Node, name: string, call: (nodeId: string) => Promise<Answer>): Promise<Answer> {
   if (!node.description) throw new ClientError(`node ${name} has not reported yet`);
   if (isDockerNode(node.description))
     throw new ClientError(`node ${name} runs Docker instead of tswarm; use the docker command on that host`);
-  if (!hasFeature(node.description, "image-access"))
-    throw new ClientError(
-      `node ${name} runs an older tswarm, which cannot list or remove images for tsctl; to upgrade the cluster, run "tsctl upgrade"`,
-    );
-  try {
-    return await call(node.id);
-  } catch (error) {
-    if (!hasStatus(error, Status.UNIMPLEMENTED)) throw error;
-    throw new ClientError(
-      `cannot query node ${name} through a manager with an older tswarm; to upgrade the managers, run "tsctl upgrade"`,
-    );
-  }
+  return call(node.id);
 }

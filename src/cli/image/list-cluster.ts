@@ -2,7 +2,6 @@
 import { type ClusterImage, ClusterImagesService } from "../../api/generated/tswarm/v1/cluster_images.js";
 import { CLUSTER_DOMAIN } from "../../model/images/cluster-images.js";
 import { dockerPlatform } from "../../operations/image/node-platforms.js";
-import { explainOlderLeader } from "../../operations/image/short-names.js";
 import type { Invocation } from "../invocation.js";
 import { narrowImage } from "../render/image-cell.js";
 import { printList, printRemarks, shortId } from "../render/list.js";
@@ -16,7 +15,7 @@ interface Row extends ClusterImage {
 
 export async function listClusterImages(invocation: Invocation): Promise<undefined> {
   const connection = await invocation.connect();
-  const { images } = await connection.call(ClusterImagesService.list, { names: [] }).catch(explainOlderLeader);
+  const { images } = await connection.call(ClusterImagesService.list, { names: [] });
   const rows = images.flatMap((image) =>
     (image.names.length > 0 ? image.names : [undefined]).map((name): Row => ({ ...image, name })),
   );

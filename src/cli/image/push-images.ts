@@ -5,7 +5,6 @@ import type { ClusterImage } from "../../api/generated/tswarm/v1/cluster_images.
 import { counted } from "../../model/text/format.js";
 import type { Connection } from "../../operations/connection.js";
 import { commonestFirst, dockerPlatform, platformsOf } from "../../operations/image/node-platforms.js";
-import { explainOlderLeader } from "../../operations/image/short-names.js";
 import { CommandError } from "../failure.js";
 import type { Invocation } from "../invocation.js";
 import { Redraw } from "../render/redraw.js";
@@ -54,7 +53,7 @@ export async function pushImage(
     const description = await local.describe();
     refuseOtherPlatform(source, dockerPlatform(description.platform), platform, present);
     const send = (name: string) => sendImage(connection, { ...description, name }, local, options);
-    const sent = await send(names[0]!).catch(explainOlderLeader);
+    const sent = await send(names[0]!);
     for (const name of names.slice(1)) await send(name);
     local.remember(description);
     const image = await untilCopied(connection, sent.image, settings.waitTimeoutMs ?? COPIES_MS, (state) =>

@@ -1,5 +1,5 @@
 import { ScheduleSettings, SchedulesService } from "../../api/generated/tswarm/v1/schedules.js";
-import { explainOutdated, listSchedules, NO_SERVICE } from "../../operations/jobs/calls.js";
+import { listSchedules, NO_SERVICE } from "../../operations/jobs/calls.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
@@ -19,9 +19,7 @@ const switchLabels: Action = async (invocation) => {
   if (wanted) {
     const cronjobTimeZone = flags.value("--time-zone", String) ?? settings.cronjobTimeZone;
     settings = { readsCronjobLabels: wanted === "on", cronjobTimeZone };
-    const { warnings } = await connection
-      .call(SchedulesService.configureSchedules, { settings })
-      .catch(explainOutdated);
+    const { warnings } = await connection.call(SchedulesService.configureSchedules, { settings });
     printWarnings(terminal, warnings);
   }
   const enabled = settings.readsCronjobLabels;

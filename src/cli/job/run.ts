@@ -1,7 +1,7 @@
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { type JobRun, JobRun_State as RunState, SchedulesService } from "../../api/generated/tswarm/v1/schedules.js";
 import type { Connection } from "../../operations/connection.js";
-import { explainOutdated, findJob } from "../../operations/jobs/calls.js";
+import { findJob } from "../../operations/jobs/calls.js";
 import { type RunView, untilRunEnds } from "../../operations/jobs/until-ended.js";
 import { listNodes, nodeName, serviceName } from "../../operations/objects.js";
 import { lastLines, taskFailure } from "../../rollout/progress/task-failure.js";
@@ -25,7 +25,7 @@ const runJob: Action = async (invocation) => {
   // The run's nodes are not known yet, and the wait must not fail for their names once it has begun.
   const nodes = flags.detach === true ? [] : await listNodes(connection);
   const names = new Map(settings.resolveNames ? nodes.map((node) => [node.id, nodeName(node)]) : []);
-  const run = await connection.call(SchedulesService.startRun, { serviceId: service.id }).catch(explainOutdated);
+  const run = await connection.call(SchedulesService.startRun, { serviceId: service.id });
   if (settings.format !== "json") terminal.write(`${run.number}\n`);
   if (flags.detach !== true) return waitForRun(invocation, connection, service, run, (id) => names.get(id) || id);
   if (settings.format === "json") printJson(invocation, runJson(run));

@@ -12,7 +12,7 @@ import { endText } from "../../diagnosis/connections/calls.js";
 import { type PeerFinder, peerFinder } from "../../diagnosis/connections/peers.js";
 import { startedTasks } from "../../diagnosis/connections/survey.js";
 import { hostOf, shownTaskName } from "../../diagnosis/wording.js";
-import { hasFeature } from "../../model/labels/node-labels.js";
+import { enforcesAllowLists } from "../../model/labels/node-labels.js";
 import { ALLOW_FROM_LABEL, ALLOW_TO_LABEL } from "../../model/network/allow-lists.js";
 import { networkOfNode } from "../../model/network/node-local-networks.js";
 import { hasEnded } from "../../model/task-states.js";
@@ -96,7 +96,7 @@ class Watch {
     const hasClientList = service.spec?.annotations?.labels[ALLOW_FROM_LABEL] !== undefined;
     const checking = [...this.snapshot.nodes.values()].filter(
       ({ description, status }) =>
-        hasClientList && status?.state === NodeState.READY && hasFeature(description, "allow-lists"),
+        hasClientList && status?.state === NodeState.READY && enforcesAllowLists(description),
     );
     const nodeIds = [...tasks.map(({ nodeId }) => nodeId), ...checking.map(({ id }) => id), ...this.#calls.keys()];
     for (const nodeId of new Set(nodeIds)) {
@@ -163,9 +163,7 @@ class Watch {
       this.end.abort(error);
       return;
     }
-    const reason = hasStatus(error, Status.UNIMPLEMENTED)
-      ? "that node or a manager runs an earlier release"
-      : (error as Error).message;
+    const reason = (error as Error).message;
     const text = nodeId === "" ? reason : `the tasks on ${hostOf(this.snapshot, nodeId)} are not watched: ${reason}`;
     if (this.#warned.get(nodeId) !== text) printWarnings(this.invocation.terminal, [text]);
     this.#warned.set(nodeId, text);

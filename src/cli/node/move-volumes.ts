@@ -3,7 +3,7 @@
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability, type NodeSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
-import { refusalOf, wouldJoinSibling } from "../../model/status/sentence-facts.js";
+import { refusalOf } from "../../model/status/sentence-facts.js";
 import type { Connection } from "../../operations/connection.js";
 import { ClientError } from "../../operations/failure.js";
 import { changeNode } from "../../operations/nodes/change-node.js";
@@ -11,7 +11,7 @@ import { askDrainPlan, drainWarnings } from "../../operations/nodes/drain-plan.j
 import { findNode, nodeName } from "../../operations/objects.js";
 import { findVolumes } from "../../operations/volumes/find-volumes.js";
 import { leftByDrain } from "../../operations/volumes/left-data-warnings.js";
-import { listPins, type Pins, requireSupport } from "../../operations/volumes/pins.js";
+import { listPins, type Pins } from "../../operations/volumes/pins.js";
 import { heldBy } from "../../operations/volumes/volume-states.js";
 import { applyBudgetFlag } from "../budget-flag.js";
 import { CommandError, ExitCode } from "../failure.js";
@@ -82,7 +82,7 @@ async function checkPlan(
 ): Promise<string | undefined> {
   const volumes = heldBy(node.id, await listPins(connection)).map(({ name }) => name);
   const plan = await askDrainPlan(connection, node.id, volumes, settings.longTimeoutMs);
-  const refused = plan?.moves.find((move) => move.refusal !== "" && !wouldJoinSibling(move));
+  const refused = plan?.moves.find((move) => move.refusal !== "" && move.refusalKind !== "sibling-node");
   if (!refused) printWarnings(terminal, drainWarnings(plan));
   return refused?.refusal;
 }
@@ -97,10 +97,9 @@ async function moveAll(
   node: Node,
   staying: Map<string, string>,
 ): Promise<void> {
-  const list = () => requireSupport("moving volumes", connection.call(VolumePinsService.listPins, {}));
   const tried = new Set<string>();
   for (;;) {
-    const next = await nextVolume(connection, node, await list(), staying);
+    const next = await nextVolume(connection, node, await listPins(connection), staying);
     if (next === undefined) return;
     if (tried.has(next))
       throw new ClientError(

@@ -11,7 +11,6 @@ import { attempt } from "../../async/attempt.js";
 import { isDown } from "../../diagnosis/facts.js";
 import { nodeMatches, parseConstraints } from "../../model/constraint.js";
 import { retireCommand, tiedNode } from "../../model/nodes/node-ties.js";
-import { wouldJoinSibling } from "../../model/status/sentence-facts.js";
 import { hasEnded } from "../../model/task-states.js";
 import { counted } from "../../model/text/format.js";
 import { nameList } from "../../operations/name-list.js";
@@ -30,7 +29,7 @@ export interface RetirementFacts {
   readonly unpinned?: readonly NodeData[];
   /** Whether this command can reach the cluster only through the node's own manager. */
   readonly isOnlyWayIn: boolean;
-  /** What the leader expects of the drain; undefined when the leader is too old to say. */
+  /** What the leader expects of the drain; undefined when the leader is Docker's. */
   readonly plan?: DrainPlan | undefined;
 }
 
@@ -72,9 +71,10 @@ export function planRefusal({ moves, unplaced }: DrainPlan): string | undefined 
       .filter(({ refusal }) => refusal !== "")
       .map((move) => ({
         name: `volume ${move.volumes[0]}`,
-        text: wouldJoinSibling(move)
-          ? `${move.refusal}: add a node, or run "tsctl volume move ${move.volumes[0]} --to NODE"`
-          : move.refusal,
+        text:
+          move.refusalKind === "sibling-node"
+            ? `${move.refusal}: add a node, or run "tsctl volume move ${move.volumes[0]} --to NODE"`
+            : move.refusal,
       })),
     ...unplaced.map(({ serviceName: name, reason }) => ({
       name,

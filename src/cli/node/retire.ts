@@ -6,13 +6,12 @@ import { NodeSpec_Availability as Availability } from "../../api/generated/docke
 import { NodeDepartureService } from "../../api/generated/tswarm/v1/departure.js";
 import { isDown } from "../../diagnosis/facts.js";
 import { hasEnded } from "../../model/task-states.js";
-import { type Connection, hasStatus } from "../../operations/connection.js";
+import type { Connection } from "../../operations/connection.js";
 import { ClientError } from "../../operations/failure.js";
 import { nameList } from "../../operations/name-list.js";
 import { askDrainPlan, drainWarnings, stopDelay } from "../../operations/nodes/drain-plan.js";
 import { findNode, listTasks, nodeName, readManagerStatus, taskName } from "../../operations/objects.js";
 import { type PollOptions, pollOrFail } from "../../operations/poll.js";
-import { Status } from "../../operations/rpc-status.js";
 import { leftByDrain } from "../../operations/volumes/left-data-warnings.js";
 import { listPins } from "../../operations/volumes/pins.js";
 import { heldBy } from "../../operations/volumes/volume-states.js";
@@ -40,7 +39,7 @@ import { waitForMembers } from "./wait-for-members.js";
 const ASK_TIMEOUT_MS = 3000;
 
 const UNPLANNED =
-  'tsctl continues without knowing whether other nodes can take all of this node\'s tasks and volumes; the leader runs an older tswarm that cannot check this, so only the placement constraints were checked; to get the full check, run "tsctl upgrade"';
+  "tsctl continues without knowing whether other nodes can take all of this node's tasks and volumes; the leader runs Docker, which cannot check this, so only the placement constraints were checked";
 
 const retireNode: Action = async (invocation) => {
   const { terminal } = invocation;
@@ -55,7 +54,8 @@ const retireNode: Action = async (invocation) => {
   const facts = await observe(invocation, connection, node);
   const refusal = retirementRefusal(facts);
   if (refusal) throw new CommandError(`${refusal}; nothing was changed`);
-  if (!isDown(node)) await checkDeparture(connection, node);
+  // A node that cannot be told to leave must not be drained first.
+  if (!isDown(node)) await connection.call(NodeDepartureService.leave, { nodeId: node.id, checkOnly: true });
   for (const line of retirementText(facts)) {
     terminal.writeError(`${wrap(visible(line), terminal.columns()).join("\n")}\n`);
   }
@@ -134,18 +134,6 @@ async function observe({ settings }: Invocation, connection: Connection, node: N
   const plan = await askDrainPlan(connection, node.id, isDown(node) ? [] : volumes, settings.longTimeoutMs);
   const unpinned = dataOn(known).filter(({ volume }) => volume === undefined);
   return { node, nodes, services, tasks, volumes, unpinned, isOnlyWayIn, plan };
-}
-
-/** @throws CommandError when the node could be drained, but not told to leave */
-async function checkDeparture(connection: Connection, node: Node): Promise<void> {
-  try {
-    await connection.call(NodeDepartureService.leave, { nodeId: node.id, checkOnly: true });
-  } catch (error) {
-    if (!hasStatus(error, Status.UNIMPLEMENTED)) throw error;
-    throw new CommandError(
-      `${nodeName(node)} or a manager runs a release that cannot retire a node; nothing was changed; to upgrade the cluster, run "tsctl upgrade"`,
-    );
-  }
 }
 
 /** A pin without a service may name a volume that is gone, but one that a service uses has stayed for its siblings' sake. */

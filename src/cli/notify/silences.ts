@@ -13,14 +13,11 @@ import type { Connection } from "../../operations/connection.js";
 import { NotFoundError } from "../../operations/failure.js";
 import { nameList } from "../../operations/name-list.js";
 import { findNode, findService, listServices, serviceName } from "../../operations/objects.js";
-import { requireSupport } from "../../operations/volumes/pins.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import { removeAction } from "../remove.js";
 import { addListFlags, printChanged, printList } from "../render/list.js";
-
-const SILENCING = "silencing problems";
 
 /** Defines `tsctl silence add` and its flags. */
 export const SILENCE_ADD_COMMAND: CommandDefinition = {
@@ -60,7 +57,7 @@ Examples:
       problem: problem && (await findProblem(connection, problem, objectKind, invocation.terminal.now())),
     });
     const request = { scope, reason, duration };
-    const silence = await requireSupport(SILENCING, connection.call(SilencesService.addSilence, request));
+    const silence = await connection.call(SilencesService.addSilence, request);
     invocation.terminal.writeError(`${scopeText(silence)} is silenced until ${untilText(silence)}\n`);
     printChanged(invocation, [{ id: silence.id, name: silence.id }], "name");
   },
@@ -113,7 +110,7 @@ export const SILENCE_LS_COMMAND: CommandDefinition = {
   configure: addListFlags,
   async run(invocation) {
     const connection = await invocation.connect();
-    const { silences } = await requireSupport(SILENCING, connection.call(SilencesService.listSilences, {}));
+    const { silences } = await connection.call(SilencesService.listSilences, {});
     await printList(invocation, {
       rows: [...silences].sort((a, b) => timestampMs(a.until) - timestampMs(b.until)),
       id: ({ id }) => id,
@@ -137,7 +134,7 @@ function rowJson({ id, scope, until, reason, author }: Silence): Record<string, 
 /** Defines `tsctl silence rm`. */
 export const SILENCE_RM_COMMAND: CommandDefinition = {
   run: removeAction(async (connection, id) => {
-    await requireSupport(SILENCING, connection.call(SilencesService.removeSilence, { id }));
+    await connection.call(SilencesService.removeSilence, { id });
     return { id, name: id };
   }),
 };

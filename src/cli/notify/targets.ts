@@ -1,12 +1,10 @@
 /** Implements `tsctl notify add`, `ls`, `test` and `rm`. Only the leader reads the URLs. */
 import { NotificationsService, type NotificationTarget } from "../../api/generated/tswarm/v1/notifications.js";
-import { SilencesService } from "../../api/generated/tswarm/v1/silences.js";
 import { timestampMs } from "../../api/time.js";
 import { isHeartbeat, NOTIFICATION_KINDS } from "../../model/notifications/notification-kinds.js";
 import { counted } from "../../model/text/format.js";
 import type { UnaryMethod } from "../../operations/connection.js";
 import { byName } from "../../operations/objects.js";
-import { requireSupport } from "../../operations/volumes/pins.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
@@ -21,7 +19,7 @@ async function call<Request, Response>(
   request: Request,
   timeoutMs?: number,
 ): Promise<Response> {
-  return requireSupport("using notifications", (await invocation.connect()).call(method, request, timeoutMs));
+  return (await invocation.connect()).call(method, request, timeoutMs);
 }
 
 async function listTargets(invocation: Invocation): Promise<readonly NotificationTarget[]> {
@@ -63,12 +61,7 @@ Example:
     }
     const skipsTest = flags.switched("--test") === false;
     const errorsOnly = flags.switched("--errors-only") === true;
-    // A leader that knows no silences would ignore the field.
-    if (errorsOnly)
-      await requireSupport("--errors-only", (await invocation.connect()).call(SilencesService.listSilences, {}));
     const deployments = flags.switched("--deployments") === true;
-    if (deployments && !(await call(invocation, NotificationsService.listTargets, {})).sendsDeployments)
-      throw new CommandError("--deployments needs this release of tswarm on all managers; upgrade them first");
     const clusterName = text("--cluster-name");
     const request = { name, kind, urlSecret, clusterName, skipsTest, errorsOnly, deployments };
     const target = await call(invocation, NotificationsService.addTarget, request, invocation.settings.longTimeoutMs);

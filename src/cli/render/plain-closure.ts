@@ -1,4 +1,4 @@
-/** Older versions of tsctl read the leader's words about a closed route, so they are changed only here. */
+/** Rewords what the leader says about a closed route. */
 export function withPlainClosure(text: string): string {
   return text.replace(
     /is closed, and answers 503: there is no (secret|policy) (\S+): create it with /,

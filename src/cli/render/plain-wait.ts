@@ -1,4 +1,4 @@
-/** Older versions of tsctl read the leader's words about a task that would wait, so they are changed only here. */
+/** The leader's words about a task that would wait are those of stored statuses, so they are changed only here. */
 export function withPlainWait(text: string): string {
   return text
     .replace(

@@ -11,8 +11,6 @@ export interface Column<Row> {
   readonly narrow?: (row: Row, cells: number) => string;
   /** A list continues on further lines of its column. A sentence moves below its row, where it has the whole width. */
   readonly holds?: "list" | "sentence";
-  /** @deprecated It has no effect, since tables no longer cut values. */
-  readonly cut?: (text: string, cells: number) => string;
 }
 
 /** The least width that a list or a column's `narrow` function gets, which still holds a short id and its marker. */

@@ -9,7 +9,7 @@ import {
   type PortConfig,
   PortConfig_PublishMode as PublishMode,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { hasFeature, isDockerNode, LISTENERS_LABEL } from "../../model/labels/node-labels.js";
+import { isDockerNode, LISTENERS_LABEL } from "../../model/labels/node-labels.js";
 import { isInterface } from "../../model/ports/host-address.js";
 import { describeShadowedPort, shadowedPorts } from "../../model/ports/host-listeners.js";
 import { portKey, restrictionOf, restrictsPorts } from "../../model/ports/publish-label.js";
@@ -55,13 +55,12 @@ export function portWarnings(
   ];
 }
 
-/** A leader that cannot restrict ports has the label only after a downgrade, or from a client that went past the checks of this release. */
+/** Docker's leader cannot restrict ports. It has the label only after a move back, or from a client that went past tswarm's checks. */
 function leaderWarnings(nodes: readonly Node[]): readonly string[] {
   const leader = nodes.find(({ managerStatus }) => managerStatus?.leader);
-  if (!leader?.description || hasFeature(leader.description, "publish-address")) return [];
-  const runs = isDockerNode(leader.description) ? "Docker" : "an earlier release of tswarm";
+  if (!leader || !isDockerNode(leader.description)) return [];
   return [
-    `the service's ports may be open on all addresses instead of only the named ones, because the leader, ${nodeName(leader)}, runs ${runs}`,
+    `the service's ports may be open on all addresses instead of only the named ones, because the leader, ${nodeName(leader)}, runs Docker`,
   ];
 }
 

@@ -6,7 +6,7 @@ import type { Node, Service } from "../../api/generated/docker/swarmkit/v1/objec
 import { type ClusterImage, ClusterImagesService } from "../../api/generated/tswarm/v1/cluster_images.js";
 import { attempt } from "../../async/attempt.js";
 import type { Connection } from "../../operations/connection.js";
-import { explainOlderLeader, pushedName } from "../../operations/image/short-names.js";
+import { pushedName } from "../../operations/image/short-names.js";
 import type { Build, Stack } from "../../rollout/stack.js";
 import { type PlannedBuild, planBuilds } from "../../stacks/deploy/build-plan.js";
 import { checkConflicts } from "../../stacks/deploy/preconditions.js";
@@ -71,7 +71,7 @@ export async function buildImages(
   printWarnings(terminal, warnings);
   builds.forEach(checkContext);
   printWarnings(unwatched, certificateWarnings(invocation, builds));
-  await connection.call(ClusterImagesService.list, { names: namesOf(builds[0]!) }).catch(explainOlderLeader);
+  await connection.call(ClusterImagesService.list, { names: namesOf(builds[0]!) });
   const help = await runDocker(["build", "--help"], { env: terminal.env });
   const hasBuildx = help.includes("--load");
   const builder = { hasBuildx, buildkit: terminal.env.DOCKER_BUILDKIT };

@@ -22,13 +22,12 @@ import {
   withSettings,
 } from "./cluster-settings.js";
 import { joinAdvice } from "./join-token.js";
-import { addAddressFlags, becomeMember, checkGatewayFlag, readAddressFlags } from "./membership.js";
+import { addAddressFlags, becomeMember, readAddressFlags } from "./membership.js";
 
 /** Implements `tsctl init`. */
 export const init: Action = async (invocation) => {
   const request = readRequest(invocation.flags);
   const node = await invocation.connectNode();
-  await checkGatewayFlag(node, request.gatewaySubnet);
   const call = () => node.call(LocalNodeService.init, request, invocation.settings.longTimeoutMs);
   // Only a member can force a new cluster, so its membership is never the reason for a refusal.
   const answer = request.forceNewCluster ? call() : becomeMember(node, call);

@@ -13,7 +13,7 @@ import { visible } from "../render/table.js";
 import type { Terminal } from "../terminal.js";
 import { addJoinTokenFlags, readJoinToken } from "./join-token-source.js";
 import { parseManagers } from "./manager-address.js";
-import { addAddressFlags, becomeMember, checkGatewayFlag, readAddressFlags } from "./membership.js";
+import { addAddressFlags, becomeMember, readAddressFlags } from "./membership.js";
 
 /** The interval for polling the progress of a join; it only delays messages, not the result. */
 const POLL_INTERVAL_MS = 500;
@@ -36,7 +36,6 @@ export const join: Action = async (invocation) => {
     joinToken: await readJoinToken(flags, terminal),
   });
   const node = await invocation.connectNode();
-  await checkGatewayFlag(node, request.gatewaySubnet);
   const ended = new AbortController();
   const interrupted = new Promise<"interrupted">((resolve) => {
     const restore = terminal.onInterrupt(() => resolve("interrupted"));

@@ -1,7 +1,7 @@
 /** Holds what `init` and `join` share, the two commands that make this node a member of a swarm. */
 import type { Command } from "commander";
 import { LocalNodeService, LocalNodeState } from "../../api/generated/tswarm/v1/node.js";
-import { type Connection, hasStatus, unlessStatus } from "../../operations/connection.js";
+import { type Connection, hasStatus } from "../../operations/connection.js";
 import { Status } from "../../operations/rpc-status.js";
 import { CommandError } from "../failure.js";
 import { type FlagReader, nonEmpty } from "../flag-reader.js";
@@ -35,12 +35,6 @@ export function readAddressFlags(flags: FlagReader) {
     dataPathAddr: flags.value("--data-path-addr", nonEmpty) ?? "",
     ...(gatewaySubnet && { gatewaySubnet }),
   };
-}
-
-/** @throws CommandError for a daemon that would ignore `--gateway-subnet` */
-export async function checkGatewayFlag(node: Connection, subnet: string | undefined): Promise<void> {
-  if (!subnet || (await unlessStatus(Status.UNIMPLEMENTED, node.call(LocalNodeService.getGateway, {})))) return;
-  throw new CommandError("--gateway-subnet needs a newer tswarmd; upgrade tswarm on this host first");
 }
 
 /** Makes the node a member of a swarm; when it is one already, reports that in Docker's words. @throws CommandError */

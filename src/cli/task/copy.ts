@@ -25,7 +25,6 @@ import { StepLines, tell } from "../volume/follow-operation.js";
 import { extract } from "./copy/extract.js";
 import { isPacked, listEntries, pack } from "./copy/pack.js";
 import { type CopyPlan, planCopy } from "./copy/plan.js";
-import { explainOlder } from "./older-access.js";
 import { findAnyTask } from "./running.js";
 
 /** An argument: a path of this machine, or with `task` one in a task. */
@@ -90,7 +89,7 @@ const copyFiles: Action = async (invocation) => {
     if (hasStatus(error, Status.UNAVAILABLE)) {
       throw new CommandError(`the copy of ${shown(from)} has not finished: ${error.message}`);
     }
-    throw explainOlder(error, "cp", taskName(task));
+    throw error;
   } finally {
     restore();
   }

@@ -4,13 +4,11 @@ import { TASK_ACCESS } from "../../api/access-services.js";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import { hasComposeMeaning } from "../../model/stacks/compose-meaning.js";
-import { taskName } from "../../operations/objects.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { UsageError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action, Invocation } from "../invocation.js";
 import { parseWhole } from "../values/amount.js";
-import { explainOlder } from "./older-access.js";
 import { addCommandFlags, followCommand, readCommand } from "./remote-command.js";
 import { findAnyTask } from "./running.js";
 
@@ -32,11 +30,7 @@ const execInTask: Action = async (given) => {
   const task = await findAnyTask(connection, argument, invocation.terminal.writeError);
   const { id: taskId, nodeId } = task;
   if (flags.isSet("--detach")) {
-    await connection
-      .call(TASK_ACCESS.execDetached, { nodeId, begin: { ...command, taskId } })
-      .catch((error: unknown) => {
-        throw explainOlder(error, "exec --detach", taskName(task));
-      });
+    await connection.call(TASK_ACCESS.execDetached, { nodeId, begin: { ...command, taskId } });
     return undefined;
   }
   if (invocation.terminal.isScreen) await tellOfEdits(invocation, task);

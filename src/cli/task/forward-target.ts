@@ -6,7 +6,6 @@ import { runsWithTraffic } from "../../model/readiness/readiness.js";
 import type { Connection, Exchange } from "../../operations/connection.js";
 import { listNodes, taskName } from "../../operations/objects.js";
 import { CommandError } from "../failure.js";
-import { explainOlder } from "./older-access.js";
 import { bestTask, findRunningTask, runningTasksOf } from "./running.js";
 
 export interface OpenForward {
@@ -49,7 +48,7 @@ export class ForwardTarget {
       await connected;
     } catch (error) {
       call.close();
-      throw explainOlder(error, "port-forward", taskName(task));
+      throw error;
     }
     this.#formerId = task.id;
     return { task, call, outputs };

@@ -2,7 +2,6 @@
 
 import { OneOffAccessService, type OneOffProgress } from "../../api/generated/tswarm/v1/one_off.js";
 import { within } from "../../async/timeout.js";
-import { readReport } from "../../model/status/task-report.js";
 import { KILLED_STATUS } from "../../model/task-states.js";
 import { type Connection, RpcError } from "../../operations/connection.js";
 import { Status } from "../../operations/rpc-status.js";
@@ -18,8 +17,6 @@ export interface OneOffKind {
   /** Makes the call that creates and holds the task. */
   hold(done: AbortSignal): AsyncIterable<OneOffProgress>;
   readonly noun: "task" | "toolbox";
-  /** What an older manager lacks, such as "toolboxes". */
-  readonly feature: string;
   /** The beginning of the error when the task does not start. */
   readonly failure: string;
 }
@@ -50,11 +47,9 @@ export async function runOneOff(
     if (task.isAssigned && error.code === Status.UNAVAILABLE) {
       throw new CommandError(`the command was aborted: ${error.message}`);
     }
-    const isOlder = error.code === Status.UNIMPLEMENTED && error.message.includes("OneOffTasks");
-    const reason = isOlder ? `a manager runs an older tswarm without ${kind.feature}; upgrade it` : error.message;
     const status = statusOfFailedStart(error);
-    if (status === undefined) throw new CommandError(`${kind.failure}: ${reason}`);
-    printMessage(terminal, reason);
+    if (status === undefined) throw new CommandError(`${kind.failure}: ${error.message}`);
+    printMessage(terminal, error.message);
     return status;
   } finally {
     done.abort();
@@ -95,8 +90,7 @@ class HeldTask {
 }
 
 /** Returns the status that a shell has for a program that cannot be started; undefined for any other failure. */
-function statusOfFailedStart({ message, refusal }: RpcError): number | undefined {
-  // COMPAT(0.5.0): such a leader sends only the task's error.
-  const reason = refusal?.kind ?? readReport({ err: message }).failure?.reason;
+function statusOfFailedStart({ refusal }: RpcError): number | undefined {
+  const reason = refusal?.kind;
   return reason === "missing-command" ? 127 : reason === "unexecutable-command" ? 126 : undefined;
 }

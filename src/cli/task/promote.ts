@@ -16,7 +16,6 @@ const promote: Action = async (invocation) => {
   const connection = await invocation.connect();
   const task = await findRunningTask(connection, invocation.args[0]!);
   const name = taskName(task);
-  // A manager of an earlier release could only say that it does not know the call.
   if (!hasSinglePrimary(task.spec)) {
     throw new CommandError(
       `cannot promote ${name}: its service does not have the label ${SINGLE_PRIMARY_LABEL}; without that label, no promotion is needed, because every task that passes its primary check gets traffic`,

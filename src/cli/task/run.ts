@@ -1,20 +1,15 @@
 /** Implements `tsctl run SERVICE COMMAND…`. */
 
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import {
-  type HoldInProjectRequest,
-  OneOffProgress,
-  OneOffTasksService,
-} from "../../api/generated/tswarm/v1/one_off.js";
+import { OneOffTasksService } from "../../api/generated/tswarm/v1/one_off.js";
 import { attempt } from "../../async/attempt.js";
 import { hasComposeMeaning } from "../../model/stacks/compose-meaning.js";
 import { EMPTY_VOLUMES_FLAG } from "../../model/stacks/releases.js";
 import { splitWords } from "../../model/text/split-words.js";
 import { readWorkload } from "../../model/workload.js";
-import { type Connection, hasStatus } from "../../operations/connection.js";
+import type { Connection } from "../../operations/connection.js";
 import { NotFoundError } from "../../operations/failure.js";
 import { findService, serviceName } from "../../operations/objects.js";
-import { Status } from "../../operations/rpc-status.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
 import { alternativeToComposeFlag } from "../docker-compatibility.js";
 import { CommandError, ExitCode, UsageError } from "../failure.js";
@@ -75,10 +70,9 @@ const runInService: Action = async (invocation) => {
   const kind: OneOffKind = {
     hold: (done) =>
       isOfProject
-        ? holdInProject(connection, request, done)
+        ? connection.stream(OneOffTasksService.holdInProject, request, done)
         : connection.stream(OneOffTasksService.hold, request, done),
     noun: "task",
-    feature: isOfProject ? "one-off tasks of projects" : "one-off tasks",
     failure: `cannot run a task of ${name}`,
   };
   return runOneOff(
@@ -118,26 +112,6 @@ async function findTarget(
       'this flag works only for services that were deployed with "tsctl up"; to write to the volumes of this service, use "tsctl exec"',
     );
   return { serviceId: service.id, spec: undefined, resolve: 0, name: serviceName(service), isOfProject };
-}
-
-/** COMPAT(0.5.0): its leaders run a deployed service, with read-only volumes. */
-async function* holdInProject(
-  connection: Connection,
-  request: HoldInProjectRequest,
-  done: AbortSignal,
-): AsyncIterable<OneOffProgress> {
-  try {
-    yield* connection.stream(OneOffTasksService.holdInProject, request, done);
-  } catch (error) {
-    if (!hasStatus(error, Status.UNIMPLEMENTED) || request.serviceId === "" || request.sharesVolumes) throw error;
-    const notes = request.spec
-      ? [
-          "a manager runs an older tswarm, so the task has the deployed image and settings, not those of your Compose file",
-        ]
-      : [];
-    yield OneOffProgress.fromPartial({ notes });
-    yield* connection.stream(OneOffTasksService.hold, request, done);
-  }
 }
 
 /** Returns the command of the service in the files. Where it is empty, that of the image runs. */

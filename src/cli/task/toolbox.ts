@@ -32,7 +32,6 @@ export async function runToolbox(invocation: Invocation): Promise<number> {
   const kind: OneOffKind = {
     hold: (done) => connection.stream(OneOffTasksService.holdToolbox, request, done),
     noun: "toolbox",
-    feature: "toolboxes",
     failure: `cannot start a toolbox in ${taskName(target)}`,
   };
   return runOneOff(connection, kind, command, terminal);

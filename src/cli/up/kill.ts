@@ -15,7 +15,6 @@ import type { Action } from "../invocation.js";
 import { printChanged } from "../render/list.js";
 import { printWarnings } from "../render/warnings.js";
 import { markAnswers } from "../short-help.js";
-import { explainOlder } from "../task/older-access.js";
 import { isRunning } from "../task/running.js";
 import { parseSignal } from "../values/text.js";
 import { refuseReplacement } from "./image-volumes.js";
@@ -63,7 +62,7 @@ const kill: Action = async (invocation) => {
       await connection.call(TASK_ACCESS.signal, { nodeId: task.nodeId, taskId: task.id, signal });
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
-      failures.set(task.id, `${taskName(task)}: ${(explainOlder(error, "kill", taskName(task)) as Error).message}`);
+      failures.set(task.id, `${taskName(task)}: ${error.message}`);
     }
   });
   const reached = tasks.filter(({ id }) => !failures.has(id)).map((task) => ({ id: task.id, name: taskName(task) }));

@@ -14,7 +14,6 @@ import {
   PUBLISH_MODES,
   parseShortPorts,
   portRange,
-  withoutAddress,
 } from "../../model/ports/ports.js";
 import { type AddressesOf, publishingOf, restrictionOf } from "../../model/ports/publish-label.js";
 import { UsageError } from "../failure.js";
@@ -30,15 +29,6 @@ export function parseAskedPorts(text: string, flag: string): AskedPort[] {
   const error = (message: string) => new UsageError(`${flag}: ${message}`);
   const errors: PortErrors = { error, wrong: (reason) => error(`"${text}" ${reason}`) };
   return text.includes("=") ? parseLong(text, errors) : parseShortPorts(text, errors, true);
-}
-
-/** @deprecated Use {@link parseAskedPorts}: this result has no place for an address, so one is refused. @throws UsageError */
-export function parsePublish(text: string, flag: string): PortConfig[] {
-  const ports = parseAskedPorts(text, flag);
-  if (ports.every(({ address = "" }) => isEveryAddress(address))) return ports.map(withoutAddress);
-  throw new UsageError(
-    `${flag}: "${text}" has a host IP address, which this flag does not support; leave out the address`,
-  );
 }
 
 function parseLong(text: string, errors: PortErrors): AskedPort[] {

@@ -1,6 +1,6 @@
 /**
  * Sends many calls over one stream, because an HTTP/2 stream for each costs more than most calls themselves. The calls of one turn of the event loop
- * are sent as one message. A manager of an earlier version, which does not support such streams, gets each call separately.
+ * are sent as one message.
  */
 import { refusalIn } from "../../api/call-refusal.js";
 import { type BatchedCall, CallBatch, CallBatchesService, ResultBatch } from "../../api/generated/tswarm/v1/calls.js";
@@ -19,7 +19,7 @@ const IDLE_MS = 250;
 interface Pending {
   readonly call: BatchedCall;
   readonly deadlineMs: number;
-  resolve(answer: UnaryResponse | Promise<UnaryResponse>): void;
+  resolve(answer: UnaryResponse): void;
   reject(error: unknown): void;
 }
 
@@ -30,7 +30,6 @@ export class CallBatcher {
   #exchange: Exchange | undefined;
   #isSending = false;
   #isFlushScheduled = false;
-  #isUnsupported = false;
   #lastId = 0;
   #timer: NodeJS.Timeout | undefined;
   #timerMs = Number.POSITIVE_INFINITY;
@@ -39,7 +38,6 @@ export class CallBatcher {
 
   /** Makes a unary call. @throws as {@link Channel.call} */
   call(path: string, request: Uint8Array, timeoutMs: number, author?: string): Promise<UnaryResponse> {
-    if (this.#isUnsupported) return this.channel.call(path, request, timeoutMs, author);
     return new Promise((resolve, reject) => {
       const id = ++this.#lastId;
       const call = { id, path, request: request as Buffer, timeoutMs: Math.ceil(timeoutMs), author };
@@ -108,17 +106,12 @@ export class CallBatcher {
     this.#fail(reason);
   }
 
-  /** Fails all calls, or makes them one by one when the manager does not support the stream. */
+  /** Fails all calls. */
   #fail(error: unknown): void {
     const calls = [...this.#pending.values()];
     this.#pending.clear();
     this.#unsent = [];
-    this.#isUnsupported ||= error instanceof CallFailure && error.code === Status.UNIMPLEMENTED;
-    for (const { call, deadlineMs, resolve, reject } of calls) {
-      if (!this.#isUnsupported) reject(error);
-      else
-        resolve(this.channel.call(call.path, call.request, Math.max(1, deadlineMs - performance.now()), call.author));
-    }
+    for (const { reject } of calls) reject(error);
   }
 
   /** Sets the timer for the next timeout. All calls share one, because hardly any call times out. */

@@ -14,7 +14,6 @@ import type { Connection } from "../../operations/connection.js";
 import { ClientError } from "../../operations/failure.js";
 import { nameList } from "../../operations/name-list.js";
 import { listServices, listTasks, serviceName } from "../../operations/objects.js";
-import { requireSupport } from "../../operations/volumes/pins.js";
 import { lacksBudget } from "../../operations/warnings/member-warnings.js";
 import { stopWarnings } from "../../operations/warnings/stop-warnings.js";
 import type { Action } from "../protocol.js";
@@ -59,7 +58,7 @@ export async function prepareBackup(
     }),
     async apply() {
       const call = connection.call(BackupsService.startBackup, { volume, target });
-      if (!missesNewWrites(await requireSupport("backing up a volume", call))) return [];
+      if (!missesNewWrites(await call)) return [];
       throw new ClientError(`an earlier backup of ${volume} is in progress; try again when it has ended`);
     },
   };

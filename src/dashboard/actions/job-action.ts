@@ -1,7 +1,7 @@
 /** Starts a run of a scheduled job, as `tsctl job run --detach` does. */
 import { SchedulesService } from "../../api/generated/tswarm/v1/schedules.js";
 import { tsctl } from "../../model/text/shell-quote.js";
-import { explainOutdated, findJob } from "../../operations/jobs/calls.js";
+import { findJob } from "../../operations/jobs/calls.js";
 import { serviceName } from "../../operations/objects.js";
 import type { Action } from "../protocol.js";
 import { type ActionContext, basisOf, type PreparedAction } from "./prepared-action.js";
@@ -33,7 +33,7 @@ export async function prepareJobRun(
       command: tsctl("job run", name),
     }),
     async apply() {
-      await connection.call(SchedulesService.startRun, { serviceId: service.id }).catch(explainOutdated);
+      await connection.call(SchedulesService.startRun, { serviceId: service.id });
       return [];
     },
   };

@@ -14,7 +14,6 @@ import type { Connection } from "../../operations/connection.js";
 import { ClientError } from "../../operations/failure.js";
 import { nameList } from "../../operations/name-list.js";
 import { listServices, serviceName } from "../../operations/objects.js";
-import { requireSupport } from "../../operations/volumes/pins.js";
 import type { Action, PlanChoice } from "../protocol.js";
 import { type ActionContext, basisOf, type PreparedAction } from "./prepared-action.js";
 
@@ -29,7 +28,7 @@ export async function prepareRestore(
   const { volume, target = "", backup: snapshotId = "" } = action;
   const request = StartRestoreRequest.fromPartial({ volume, target, snapshotId, loadsDump: true, canChoose: true });
   const planning = connection.call(RestoresService.planRestore, request, TIMEOUT_MS);
-  const { restore, risks, warnings, choice } = await requireSupport("restoring from the dashboard", planning);
+  const { restore, risks, warnings, choice } = await planning;
   const id = restore?.snapshot?.id ?? "";
   const flags = [...(target ? ["--target", target] : []), ...(id ? ["--backup", id] : [])];
   return {

@@ -12,18 +12,17 @@ import { stackOf } from "../../model/labels/stack-labels.js";
 import { HIDDEN } from "../../model/secrets/hidden-values.js";
 import { forced } from "../../model/service-spec.js";
 import { specWarnings } from "../../model/spec-warnings.js";
+import { refusalOf } from "../../model/status/sentence-facts.js";
 import { containerOf } from "../../model/workload.js";
 import type { Connection } from "../../operations/connection.js";
 import { ClientError, NotFoundError } from "../../operations/failure.js";
 import { findRevision, listRevisions, rollBackTo } from "../../operations/history/revisions.js";
-import { NoHistoryError } from "../../operations/history/support.js";
 import { hasTags, previewImages } from "../../operations/image/service-writes.js";
 import { listNetworks, listNodes, networkName, nodeName, serviceName } from "../../operations/objects.js";
 import { refuseHeld } from "../../operations/recovery.js";
 import { changeService, rollBackService } from "../../operations/services/change-service.js";
 import { scaledMode, withImage } from "../../operations/services/service-edits.js";
 import { checkChange, networksToCheck } from "../../operations/volumes/check-service.js";
-import { unlessOutdated } from "../../operations/volumes/pins.js";
 import { routeWarnings } from "../../operations/warnings/route-warnings.js";
 import type { Action, ActionPlan } from "../protocol.js";
 import { updateEffects } from "./effects.js";
@@ -44,8 +43,7 @@ interface Edit {
   readonly rollback?: { readonly revision: number | undefined; readonly undone: readonly Revision[] };
 }
 
-const NO_PLAN =
-  "the leader cannot predict what happens to the tasks, because it runs Docker's Swarm mode or an earlier release of tswarm";
+const NO_PLAN = "the leader cannot predict what happens to the tasks, because it runs Docker's Swarm mode";
 
 export async function prepareServiceAction(context: ActionContext, action: ServiceAction): Promise<PreparedAction> {
   const { connection } = context;
@@ -105,10 +103,7 @@ async function editOf({ connection, images }: ActionContext, service: Specified,
 async function toPrevious(connection: Connection, service: Service): Promise<Edit> {
   const name = serviceName(service);
   if (!service.previousSpec) throw new ClientError(`service ${name} does not have a previous spec`);
-  const revisions = await listRevisions(connection, service.id).catch((error: unknown) => {
-    if (error instanceof NoHistoryError) return [];
-    throw error;
-  });
+  const revisions = await listRevisions(connection, service.id);
   return {
     title: `Roll back ${name}`,
     command: `tsctl service rollback ${name}`,
@@ -151,7 +146,9 @@ async function plan(
     serviceId: service.id,
     spec: rebuilt.length > 0 ? { ...spec, task: forced(service.spec).task } : spec,
   };
-  const placement = await unlessOutdated(connection.call(PlannerService.planUpdate, request));
+  const placement = await connection.call(PlannerService.planUpdate, request).catch((error: unknown) => {
+    if (!refusalOf(error, "docker-leader")) throw error;
+  });
   const { effects, warnings } = placement
     ? updateEffects({ spec, isRollback, plan: placement, nodeName: (id) => nodeNames.get(id) || id })
     : { effects: [], warnings: [NO_PLAN] };

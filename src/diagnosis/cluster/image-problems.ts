@@ -4,7 +4,6 @@ import { counted } from "../../model/text/format.js";
 import { nameList } from "../../operations/name-list.js";
 import { serviceName } from "../../operations/objects.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
-import { nodesNamedIn } from "../facts.js";
 import type { Problem } from "../problem.js";
 import { CLUSTER, serviceSubject } from "../wording.js";
 
@@ -26,13 +25,12 @@ function problemOf(snapshot: ClusterSnapshot, group: readonly ClusterImage[]): P
   return {
     kind: "image-copies",
     key: `images/${digest}`,
-    // COMPAT(0.3.0): such a leader has sent it under this key.
+    // A notification that 0.3.0 has stored as sent has this key.
     formerKey: `images/${cause}`,
     severity: "warning",
     subject: CLUSTER,
     affected: users.map(serviceSubject),
-    // COMPAT(0.5.0): such a leader names the nodes only in the sentence.
-    dependsOn: problemNodes?.ids ?? nodesNamedIn(snapshot, cause),
+    dependsOn: problemNodes?.ids ?? [],
     summary: isLost ? `${what} ${is} not available to new tasks` : `${what} ${has} fewer than ${wantedCopies} copies`,
     cause,
     command: isLost ? "tsctl image push IMAGE" : "tsctl image ls --cluster",

@@ -9,11 +9,10 @@ import {
   TaskTrafficService,
 } from "../../api/generated/tswarm/v1/task_traffic.js";
 import { getOrAdd } from "../../async/get-or-add.js";
-import { hasFeature } from "../../model/labels/node-labels.js";
+import { enforcesAllowLists } from "../../model/labels/node-labels.js";
 import { ALLOW_TO_LABEL } from "../../model/network/allow-lists.js";
 import { stateOf } from "../../model/task-states.js";
-import { type Connection, unlessStatus } from "../../operations/connection.js";
-import { Status } from "../../operations/rpc-status.js";
+import type { Connection } from "../../operations/connection.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
 import { askReportingNodes } from "../../operations/snapshot/node-reports.js";
 import { namesFor } from "../network/service-names.js";
@@ -26,10 +25,6 @@ const MAX_NEIGHBOURS = 16;
 const MAX_TASKS_OF_NEIGHBOUR = 4;
 /** The limit on the services whose refused destinations are asked for. */
 const MAX_HISTORIES = 256;
-const OLDER = {
-  problem:
-    "a node or manager runs an earlier release of tswarm, which does not report connections; to see connections, upgrade tswarm on all nodes",
-};
 
 export interface SampledTask {
   readonly task: Task;
@@ -143,10 +138,9 @@ function askNodes(
   return askReportingNodes(
     connection,
     [...nodeIds].flatMap((id) => nodes.get(id) ?? []),
-    async (nodeId, limitMs) => {
+    (nodeId, limitMs) => {
       const taskIds = tasks.flatMap((task) => (task.nodeId === nodeId ? task.id : []));
-      const call = connection.call(TaskTrafficService.sample, { nodeId, taskIds, ...question }, limitMs);
-      return (await unlessStatus(Status.UNIMPLEMENTED, call)) ?? OLDER;
+      return connection.call(TaskTrafficService.sample, { nodeId, taskIds, ...question }, limitMs);
     },
     question.listenMs + timeoutMs,
   );
@@ -167,7 +161,7 @@ function refusalsIn(replies: Replies, { nodes }: ClusterSnapshot): Pick<Survey, 
   return {
     refusals: answered.flatMap(({ refusals }) => refusals ?? []),
     withoutRefusals: answered.flatMap(({ nodeId, refusals }) =>
-      !refusals && hasFeature(nodes.get(nodeId)?.description, "allow-lists") ? nodeId : [],
+      !refusals && enforcesAllowLists(nodes.get(nodeId)?.description) ? nodeId : [],
     ),
   };
 }

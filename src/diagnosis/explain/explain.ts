@@ -211,8 +211,8 @@ function unreadTasks(snapshot: ClusterSnapshot, survey: Survey | undefined): rea
   const reasons = [...Map.groupBy(missing, ({ reason }) => reason)].map(
     ([reason, some]) => `connections of ${nameList(some.map(({ task }) => shownTaskName(snapshot, task)))}: ${reason}`,
   );
-  const older = (survey?.withoutRefusals ?? []).map((nodeId) => hostOf(snapshot, nodeId));
-  if (older.length > 0) reasons.push(`no history of refused connections from ${nameList(older)}`);
+  const silent = (survey?.withoutRefusals ?? []).map((nodeId) => hostOf(snapshot, nodeId));
+  if (silent.length > 0) reasons.push(`no history of refused connections from ${nameList(silent)}`);
   return reasons.map((reason) => ({ source: "agent", reason }));
 }
 

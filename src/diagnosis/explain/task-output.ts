@@ -6,10 +6,9 @@ import { earlierFailure } from "../../model/failure-series.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
 import { errorExcerpt } from "../../model/logs/error-excerpt.js";
 import { stateOf } from "../../model/task-states.js";
-import { type Connection, unlessStatus } from "../../operations/connection.js";
+import type { Connection } from "../../operations/connection.js";
 import { ClientError } from "../../operations/failure.js";
 import { readLastLines } from "../../operations/logs/last-lines.js";
-import { Status } from "../../operations/rpc-status.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
 import { isDown } from "../facts.js";
 import { hostOf, readable, shownTaskName } from "../wording.js";
@@ -70,15 +69,14 @@ function excerptOf(lines: readonly string[]): readonly string[] {
   );
 }
 
-/** Asks a node for the log that it has kept of a failed task. COMPAT(0.3.0): such a node does not know the call. */
+/** Asks a node for the log that it has kept of a failed task. */
 async function keptLog(
   connection: Connection,
   nodeId: string,
   serviceId: string,
   taskId: string,
 ): Promise<FailureLog | undefined> {
-  const call = connection.call(FailureLogsService.get, { nodeId, serviceId, taskId });
-  const log = (await unlessStatus(Status.UNIMPLEMENTED, call))?.log;
+  const { log } = await connection.call(FailureLogsService.get, { nodeId, serviceId, taskId });
   return log && { ...log, lines: log.lines.filter((line) => line !== "") };
 }
 

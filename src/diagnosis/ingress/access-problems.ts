@@ -2,7 +2,6 @@
 
 import { getOrAdd } from "../../async/get-or-add.js";
 import { bypassOf } from "../../model/ingress/route-bypass.js";
-import { readClosedReason } from "../../model/status/sentence-facts.js";
 import { lackingMiddlewares, type MiddlewareLookUp, middlewareLookUp } from "../../model/traefik/counterparts.js";
 import { nameList } from "../../operations/name-list.js";
 import { serviceName } from "../../operations/objects.js";
@@ -24,7 +23,9 @@ export function closedRoutes({ snapshot, service }: ServiceCase, own: readonly H
     return cause ? { name: siteName(route), cause } : [];
   });
   if (closed.length === 0) return undefined;
-  const { text, command } = readClosedReason(closed[0]!.cause, snapshot.ingress?.unmet);
+  const { cause } = closed[0]!;
+  const unmet = snapshot.ingress?.unmet.find(({ closure }) => closure?.closedBecause === cause);
+  const { text = cause, command } = unmet?.closure ?? {};
   return {
     severity: "error",
     summary: `${nameList(closed.map(({ name }) => name))} ${closed.length > 1 ? "are closed and answer" : "is closed and answers"} 503`,

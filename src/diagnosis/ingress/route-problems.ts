@@ -13,7 +13,6 @@ import {
 } from "../../model/ingress/http-routes.js";
 import { taskTarget } from "../../model/ingress/http-targets.js";
 import { isStoppedByUser } from "../../model/stacks/user-stop.js";
-import { readUnmetClaim } from "../../model/status/sentence-facts.js";
 import { isUpdating } from "../../model/updates/last-converged.js";
 import { nameList } from "../../operations/name-list.js";
 import { serviceName } from "../../operations/objects.js";
@@ -122,11 +121,9 @@ function unreadableLabels({ snapshot, service }: ServiceCase): RouteFault | unde
 /** Finds routes that another service has. The leader refuses a second claim to a route, but not in a rollback. */
 function unmetClaims({ snapshot, service }: ServiceCase, own: readonly HttpRoute[]): RouteFault | undefined {
   // A closed route is a problem of its own.
-  const [first, ...more] =
-    snapshot.ingress?.unmet.filter((one) => one.serviceId === service.id && !readUnmetClaim(one).isClosed) ?? [];
+  const [first, ...more] = snapshot.ingress?.unmet.filter((one) => one.serviceId === service.id && !one.closure) ?? [];
   if (!first) return undefined;
-  const { hasRemedy } = readUnmetClaim(first);
-  const remedy = hasRemedy
+  const remedy = first.hasRemedy
     ? ""
     : `; change the labels of one of the services; with ${HTTP_WEIGHT_LABEL} on both services, they share the route`;
   return {

@@ -1,7 +1,7 @@
 /** Finds the published ports whose clients reach a task with an internal address, which it may trust. It is pure. */
 import type { Node, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { PortConfig_PublishMode as PublishMode } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { hasFeature, isDockerNode, isTswarmAgent } from "../../model/labels/node-labels.js";
+import { isDockerNode } from "../../model/labels/node-labels.js";
 import { scopeOf } from "../../model/network/address.js";
 import { RETURN_NODES_MAX } from "../../model/network/mesh-limits.js";
 import { networkOfNode } from "../../model/network/node-local-networks.js";
@@ -11,7 +11,7 @@ import { nameList } from "../../operations/name-list.js";
 import { byName } from "../../operations/objects.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
 import { findingOf, type SourceFinding } from "../explain/explanation.js";
-import { isDown, wantedTasksOf } from "../facts.js";
+import { wantedTasksOf } from "../facts.js";
 import { hostOf, readable } from "../wording.js";
 
 export function clientAddressFindings(snapshot: ClusterSnapshot, service: Service): readonly SourceFinding[] {
@@ -39,20 +39,12 @@ export function clientAddressFindings(snapshot: ClusterSnapshot, service: Servic
       : nodes.length > RETURN_NODES_MAX && `in a cluster of more than ${RETURN_NODES_MAX} nodes`;
   const isOnBridge = tasks.some((task) => networkOfNode(task) === "bridge");
   const engines = hosts.filter((node) => isDockerNode(node.description) || (isOnBridge && hasIpv6(node)));
-  const outdated = (mesh.length > 0 ? nodes : hosts).filter(relaysAsNeighbour);
   return [
     ...(natReason ? finding("all clients", mesh, `since the routing mesh needs source NAT ${natReason}`) : []),
     ...(engines.length > 0
       ? finding("IPv6 clients", own, `where Docker's own proxy accepts them: ${names(engines)}`)
       : []),
-    ...(outdated.length > 0 ? finding("IPv6 clients", [...mesh, ...own], `until you upgrade ${names(outdated)}`) : []),
   ];
-}
-
-function relaysAsNeighbour(node: Node): boolean {
-  return (
-    isTswarmAgent(node.description) && !hasFeature(node.description, "pseudo-ipv4") && !isDown(node) && hasIpv6(node)
-  );
 }
 
 function hasIpv6(node: Node): boolean {

@@ -131,7 +131,7 @@ export function withDrift(
   return [...joined.filter(({ key }) => !rest.some((one) => one.key === key)), ...rest];
 }
 
-/** Nodes leave out the load balancers of other services, but older ones not the objects of their networks and tasks. */
+/** A node that is asked for all items also sends the objects of other services' networks and tasks. */
 export function scopeTest(
   { tasksByService }: ClusterSnapshot,
   { serviceId }: DriftScope,

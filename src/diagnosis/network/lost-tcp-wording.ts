@@ -14,7 +14,7 @@ const OTHER_PORT = 7789;
 export interface LostTcp {
   /** The name of the node whose SYN is lost. */
   readonly node: string;
-  /** Its interface that carries the tunnels; older agents do not report it. */
+  /** Its interface that carries the tunnels, if it has found that. */
   readonly linkName?: string | undefined;
   readonly dataPathPort: number;
   readonly isEncrypted: boolean;

@@ -31,5 +31,5 @@ export function expiredManagersText(snapshot: ClusterSnapshot, view: Leaderless)
   const expired = `the manager certificate has expired on ${hosts}, unless a clock is wrong`;
   return view.lacksRootKey
     ? `${expired}, and only a leader can ask the external CA for a new certificate; if too few managers have a valid certificate, stop all managers but one, and run "tsctl init --force-new-cluster" on that manager; the CA must accept its request despite the expiry; the workers then come back by themselves; the other managers must leave and join again`
-    : `${expired}; a manager renews its own certificate, or logs why it cannot; the renewal fails if another manager runs an earlier release and needs an upgrade, or has recorded that this manager was removed`;
+    : `${expired}; a manager renews its own certificate, or logs why it cannot; the renewal fails if another manager has recorded that this manager was removed`;
 }

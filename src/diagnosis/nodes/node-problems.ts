@@ -10,7 +10,6 @@ import { timestampMs } from "../../api/time.js";
 import {
   dataPathAddress,
   ENGINE_LABEL,
-  hasFeature,
   isDockerNode,
   LOAD_BALANCER_PROBLEM_LABEL,
   TUNNEL_ADDRESS_LABEL,
@@ -124,7 +123,7 @@ export function nodeDiagnosis(snapshot: ClusterSnapshot, nowMs: number): (node: 
       const summary = engineProblemKind(node) === "hangs" ? "its Docker Engine hangs" : "the node runs no containers";
       add("engine", summary, engine, onHost(node, "tsctl doctor"), { affected: stoppingServices(snapshot, node) });
     }
-    // COMPAT(0.3.0): such a node reports only that the disk of its state is full. Later ones name each disk.
+    // A node may notice that the disk of its state is full before it names any disk.
     const disk = faultyDisksOf(node.description).length === 0 && diskProblem(node);
     if (disk)
       add("disk", "the node is short of disk space", disk, tsctl("image prune --node", nodeArgument(snapshot, node)));
@@ -136,8 +135,7 @@ export function nodeDiagnosis(snapshot: ClusterSnapshot, nowMs: number): (node: 
     const proxy = proxies.get(node.id);
     if (proxy?.problem) {
       const outage = hasProxy ? {} : ({ severity: "error", affected: servicesOf(routes).map(serviceSubject) } as const);
-      const withoutProxy = isDockerNode(node.description) ? INSPECT_INGRESS : tsctl("upgrade");
-      const command = hasFeature(node.description, "http-routes") ? onHost(node, "tsctl doctor") : withoutProxy;
+      const command = isDockerNode(node.description) ? INSPECT_INGRESS : onHost(node, "tsctl doctor");
       add("proxy", "its HTTPS proxy does not serve the current routes", proxy.problem, command, outage);
     }
     const { kind, text } = readNodeNotes(node.status);

@@ -11,7 +11,7 @@ import type { ServiceCase } from "../facts.js";
 import { type Problem, problemAbout } from "../problem.js";
 import { hostOf, serviceSubject, shownTaskName, tsctl } from "../wording.js";
 
-/** The end of the reason for a wait. Older versions of tsctl read those words, so they are changed only here. */
+/** The end of the reason for a wait. Stored statuses have those words, so they are changed only here. */
 const LIMIT = new RegExp(`, and only (\\d+) member(s?) ${MAY_BE_AWAY}$`);
 
 export function budgetProblems({ snapshot, service }: ServiceCase): readonly Problem[] {

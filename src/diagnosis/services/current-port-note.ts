@@ -21,7 +21,7 @@ export function currentPortNote({ services }: ClusterSnapshot, task: Task): Port
   return silent.length > 0 ? { ...note, silent, loopback: note.loopback.filter(isUsed) } : undefined;
 }
 
-/** Nodes of older versions also report the unbound ports of ranges. */
+/** A status that an earlier release has stored also names the unbound ports of ranges. */
 function withoutRanges(task: Task, note: PortNote | undefined): PortNote | undefined {
   if (!note) return undefined;
   const routed = portNumbers(askedTarget(task)).map((port) => `${port}/tcp`);

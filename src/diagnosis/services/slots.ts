@@ -192,7 +192,7 @@ function isReachable({ snapshot }: ServiceCase, { nodeId }: Task): boolean {
 
 function failing(failures: readonly Task[]): Symptom {
   const task = failures[0]!;
-  // COMPAT(0.3.0): such a leader does not name the first failure, so the oldest one in the history stands for it.
+  // A task of Docker or of 0.3.0 does not name the first failure, so the oldest one in the history stands for it.
   const oldestMs = changedMs(namedFailure(task) ? task : failures.at(-1)!);
   return { kind: "failing", task, sinceMs: earlierFailure(task, failures, changedMs(task))?.timeMs ?? oldestMs };
 }

@@ -3,22 +3,20 @@ import { type ListPinsResponse, VolumePinsService } from "../../api/generated/ts
 import { viewerPins } from "../../model/secrets/viewer-forms.js";
 import type { Connection } from "../../operations/connection.js";
 import { unlessFailed } from "../../operations/failure.js";
-import { NO_PINS, unlessOutdated } from "../../operations/volumes/pins.js";
 import { LEADER_TIMEOUT_MS, type Source } from "./source.js";
 
 export const PINS: Source<ListPinsResponse> = {
   ask: ({ connection, timeoutMs }) => askForPins(connection, timeoutMs),
   forViewer: viewerPins,
   gap: ({ pins }) => !pins && { source: "volumes", reason: "no leader of tswarm has answered" },
-  // The list also names the services of each volume, and the managers that are too old.
+  // The list also names the services of each volume, and the managers that are Docker's.
   outdatedBy: () => ["node", "service", "tswarm.volume-pin", "tswarm.volume-move"],
 };
 
 /** Lists the pins; undefined when no leader answers. */
-export async function askForPins(
+export function askForPins(
   connection: Connection,
   timeoutMs = LEADER_TIMEOUT_MS,
 ): Promise<ListPinsResponse | undefined> {
-  const call = unlessOutdated(connection.call(VolumePinsService.listPins, {}, timeoutMs));
-  return unlessFailed(call.then((pins) => pins ?? NO_PINS));
+  return unlessFailed(connection.call(VolumePinsService.listPins, {}, timeoutMs));
 }

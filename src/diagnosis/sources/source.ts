@@ -21,7 +21,7 @@ export interface Source<Value> {
   forViewer(value: Value): Value;
   /** Says what cannot be judged without an answer. @param target leaves out what cannot concern this object */
   gap?(snapshot: ClusterSnapshot, target: Target | undefined): Unanswered | false;
-  /** Names what a source without a `gap` is about. An older leader does not know it, so it is missed only when it is late. */
+  /** Names what a source without a `gap` is about. Docker's leader does not know it, so it is missed only when it is late. */
   readonly topic?: string;
   /** Lists the kinds of objects and records after whose changes a mirror asks again. @param last the last answer; without one, all records are named */
   outdatedBy(last: Value | undefined): readonly string[];

@@ -7,8 +7,7 @@ import type { Encryption } from "./network-encryption.js";
 export const ENCRYPTION_NAMES: Readonly<Record<Encryption, string>> = { ipsec: "IPsec", wireguard: "WireGuard" };
 
 /**
- * Whether the node supports all of these encryptions. An agent that reports none is too old for any. Docker's engines support only IPsec, without
- * reporting it.
+ * Whether the node supports all of these encryptions. Docker's engines support only IPsec, without reporting it.
  */
 export function canEncrypt({ description }: Pick<Node, "description">, wanted: readonly Encryption[]): boolean {
   if (!isTswarmAgent(description)) return !wanted.includes("wireguard");

@@ -78,7 +78,7 @@ export function recordsOf(spec: ServiceSpec | undefined): ImageRecords {
   const container = containerOf(spec?.task);
   if (!container) return records;
   const resolved = [...readMap(spec?.annotations?.labels[RESOLVED_IMAGES_LABEL])];
-  // A manager of an earlier release keeps the labels when the image changes, so only what they say about the present images counts.
+  // Docker's leader keeps the labels when the image changes, as earlier releases did, so only what they say about the present images counts.
   for (const image of namedImages(container)) {
     const [written] = resolved.find(([, pinned]) => pinned === image) ?? [];
     const ids = recordedIds(container, image);

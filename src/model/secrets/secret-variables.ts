@@ -1,6 +1,6 @@
 /**
  * Environment variables that take their values from secrets of the service. A specification has only the names: a container in labels. A process has no
- * labels, so it has entries of the same names in its environment, which clients of earlier releases keep. The module is pure.
+ * labels, so it has entries of the same names in its environment. The module is pure.
  */
 import { isUtf8 } from "node:buffer";
 import type { ContainerSpec, TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";

@@ -1,7 +1,7 @@
 /**
  * What the leader says in a node's status: that tunnels to it are broken, that it has a clone, that it restarts, or
- * that its handshakes fail. The status has this as data, and as a message that older versions read, so its words must
- * not change. The module is pure.
+ * that its handshakes fail. The status has this as data, and as a message. A status that 0.5.0 has stored, or that
+ * Docker's leader has passed on, has only the message, so its words must not change. The module is pure.
  */
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { NodeStatus } from "../../api/generated/docker/swarmkit/v1/types.js";
@@ -40,7 +40,7 @@ export function writeNodeNotes(report: NodeNotes): Pick<NodeStatus, "message" | 
 export function readNodeNotes({ message = "", report }: Partial<NodeStatus> = {}): NodeNotes {
   const kind = report?.checksum === checksumOf(message, "") && KINDS.find((one) => one === report.kind);
   if (kind) return { kind, text: report.text, paths: report.paths };
-  // COMPAT(0.5.0): older versions, and Docker, write only the message.
+  // Docker writes only the message, and a status of 0.5.0 has no more.
   const notes = message.split(NOTE_SEPARATOR).map((text) => ({ text, packets: PATH_NOTE.exec(text)?.[1] ?? "" }));
   const text = notes.flatMap((note) => (!note.packets && note.text) || []).join(NOTE_SEPARATOR);
   const paths = notes.filter(({ packets }) => packets);

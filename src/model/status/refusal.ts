@@ -1,7 +1,7 @@
 /**
  * Why the cluster does not start a task: the scheduler finds no node, a volume or another task holds it back, or the
  * allocator lacks something. A task's status has it as data in its report, and as a sentence in its error or message.
- * Older clients read these sentences, so their words must not change. The module is pure.
+ * A stored status may have only the sentence, so the words must not change. The module is pure.
  */
 import { type Field, oneOf, optional, TEXT, type ValueOf } from "./sentence-table.js";
 
@@ -115,7 +115,7 @@ export function writeRefusal(refusal: Refusal): string {
   return REFUSAL.write(refusal, {});
 }
 
-/** COMPAT(0.5.0): reads the sentence of a peer that sends no data. Any other text is of the kind "other". */
+/** Reads a sentence that comes without data, such as Docker's or a stored one. Any other text is of the kind "other". */
 export function readRefusal(text = ""): Refusal {
   return REFUSAL.read(text);
 }

@@ -1,7 +1,7 @@
 /**
- * COMPAT(0.5.0): reads the report of a task from the sentences of its status. Docker and older versions send only
- * those, and their managers drop the report of a newer node. Unknown words become a plain step, or a failure of the
- * kind "other". Call `readReport`, which prefers the report. This module is pure.
+ * Reads the report of a task from the sentences of its status. Docker's nodes send only those, its managers drop the
+ * report of a tswarm node, and a status that 0.5.0 has stored has none. Unknown words become a plain step, or a failure
+ * of the kind "other". Call `readReport`, which prefers the report. This module is pure.
  */
 import type { HookKey } from "../hooks/lifecycle-hooks.js";
 import { type KnownReason, OUTSIDE_ENDS } from "./failure-reasons.js";

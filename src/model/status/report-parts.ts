@@ -7,9 +7,9 @@ export interface TaskReport {
   readonly step: TaskStep;
   /** It counts only while the task runs, as do the ports and the engine's warning. */
   readonly readiness: Readiness;
-  /** The node runs a health check, which may be that of the image. COMPAT(0.6.0): its nodes do not say so. */
+  /** The node runs a health check, which may be that of the image. Docker's nodes do not say so. */
   readonly hasHealthCheck?: true;
-  /** An older agent has started it without the files of its project. */
+  /** The task was started without the files of its project, by a release that did not have them. */
   readonly lacksFiles?: true;
   /** The files of a project that the application has changed, as `conflictsText` names them. */
   readonly conflicts?: string;

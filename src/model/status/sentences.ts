@@ -1,4 +1,4 @@
-/** The fixed phrases of stored sentences. Older versions look for them, so their writers take the words from here. */
+/** The fixed phrases of stored sentences. Their readers look for them, so their writers take the words from here. */
 export const PHRASE = {
   outOfMemory: "out of memory",
   volumeMissing: "is missing on this node",
@@ -11,7 +11,6 @@ export const PHRASE = {
   engineHangs: "has not responded",
   clonedNode: "has the identity of this node",
   moveCanceled: "the move was canceled",
-  createWith: "create it with",
 } as const;
 
 export function says(sentence: string | undefined, phrase: keyof typeof PHRASE): boolean {

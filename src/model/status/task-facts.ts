@@ -7,7 +7,7 @@ import { type PortNote, readReport, usableReport, withoutReadiness } from "./tas
 
 type Reported = Pick<Task, "status">;
 
-/** COMPAT(0.5.0): the messages without a report that say no more than the state of a task without a node. */
+/** The messages without a report, Docker's or stored ones, that say no more than the state of a task without a node. */
 const ROUTINE: ReadonlySet<string> = new Set(["", "created", "started", "waits for a node"]);
 /** Matches the ids of tasks, containers and endpoints. */
 const IDS = /\b(?:[0-9a-z]{25}|[0-9a-f]{12,})\b/g;

@@ -1,11 +1,10 @@
 /** The part of a task's report that is stored in the error of its status: see task-report.ts. This module is pure. */
 import { checkReason, ENGINE_REASONS, type KnownReason, WRITE_ERROR } from "./failure-reasons.js";
 
-/** The words that begin each kind of error. Older versions read them, so they must not change. */
+/** The words that begin each kind of error. A status without a report is read by them, so they must not change. */
 export const BEGINNINGS = {
   unhealthy: "task: unhealthy: ",
   "not-healthy-yet": "task: not healthy yet: ",
-  // To older versions this is one more fault of the primary check.
   superseded: "task: the primary check passes, but another task has taken its place",
   "primary-check": "task: the primary check ",
   post_start: "task: post_start hook ",

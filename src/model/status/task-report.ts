@@ -1,6 +1,7 @@
 /**
  * What a task's status says, as data. The report travels in a field of the status, beside SwarmKit's message and error,
- * which are written from it. Older versions read those sentences, so their words must not change. This module is pure.
+ * which are written from it. A status may be stored with only those sentences, so their words must not change. This
+ * module is pure.
  */
 import type { TaskStatus } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { TaskReport as ReportMessage } from "../../api/generated/tswarm/v1/task_report.js";
@@ -55,7 +56,7 @@ export function writeReport(report: Partial<TaskReport>, err = writeFailure(repo
   };
 }
 
-/** Returns the report of any status. That of an older or a Docker node has only sentences, which are read instead. */
+/** Returns the report of any status. One from Docker, or one that 0.5.0 has stored, has only sentences, which are read instead. */
 export function readReport({ message = "", err = "", report }: Partial<StatusFields> = {}): TaskReport {
   return usableReport({ message, err, report }) ?? reportFromSentences(message, err);
 }

@@ -1,12 +1,11 @@
 /**
- * What the leader says about the update of a service. Its status has this as data, and as a message. Older versions
- * read the messages, and Docker writes some of them, so their words must not change. The module is pure.
+ * What the leader says about the update of a service. Its status has this as data, and as a message. A stored status
+ * may have only the message, and Docker writes some of them, so their words must not change. The module is pure.
  */
 import type { UpdateStatus } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { DeploymentFailure } from "../../api/generated/tswarm/v1/deployments.js";
 import { UpdateReport as ReportMessage } from "../../api/generated/tswarm/v1/update_report.js";
 import { timestampOf } from "../../api/time.js";
-import { readRefusal } from "./refusal.js";
 import {
   COUNT,
   checksumOf,
@@ -148,7 +147,7 @@ export function startedUpdate(state: UpdateStatus["state"], report: UpdateReport
 /** Data that is stale or has unknown codes is ignored. An unknown or missing message is of the kind "other". */
 export function readUpdate({ message = "", report }: Partial<UpdateStatus> = {}): UpdateReport {
   const current = report?.checksum === checksumOf(message, "") ? (report as UpdateReport) : undefined;
-  // COMPAT(0.5.0): older versions, and Docker, write only the message.
+  // Docker writes only the message, and a status of 0.5.0 has no more.
   return stated(REPORT, current) ?? REPORT.read(message);
 }
 
@@ -200,13 +199,6 @@ export function writeUpdateFailure(failure: UpdateFailure, edits: Edits = {}): s
 
 /** Returns why a deployment has failed. Data with unknown codes is ignored. */
 export function readUpdateFailure({ message, report }: Pick<DeploymentFailure, "message" | "report">): UpdateFailure {
-  // COMPAT(0.5.0): older leaders store only the message.
+  // A record of 0.5.0 has only the message.
   return stated(FAILURE, report && ({ ...report, quote: message } as UpdateFailure)) ?? FAILURE.read(message);
-}
-
-const WAIT_OF_SLOT = new RegExp(`^it ${NO_CONNECTIONS} |^[^:]* ${MAY_BE_AWAY}$`);
-
-/** COMPAT(0.5.0): such a leader sends a slot's reason only as words. Advice is a hold, a silent port or a budget. */
-export function readsAsAdvice(reason: string): boolean {
-  return readRefusal(reason).kind === "hold" || WAIT_OF_SLOT.test(reason);
 }

@@ -21,7 +21,7 @@ const KEYS = ["network_mode", "security_opt"] as const;
 const DROPPABLE: readonly string[] = [...KEYS, ...ALLOW_LABELS.map(wordOf)];
 
 export const PROTECTION_LABELS: readonly Label[] = [
-  serviceLabel(MAY_DROP_LABEL, "the protections that docker or an older tsctl may remove from the service", {
+  serviceLabel(MAY_DROP_LABEL, "the protections that docker may remove from the service", {
     form: `${DROPPABLE.join(", ")}, or several with commas`,
     parse: (text) => entryTexts(text).every((word) => DROPPABLE.includes(word)),
   }),
@@ -72,7 +72,7 @@ export function unmeantLoss(losses: readonly Loss[], after: ServiceSpec, writer:
   if (unmeant.length === 0) return undefined;
   const keys = [...new Set(unmeant.map(({ ignored }) => ignored!.key))];
   const key = keys.join(" and ");
-  const client = writer === Writer.ENGINE_API ? "docker has ignored it" : "your tsctl is too old to apply it";
+  const client = writer === Writer.ENGINE_API ? "docker has ignored it" : "your client has ignored it";
   const would = unmeant.map(({ ignored }) => ignored!.would).join(" and ");
   return `the update was refused, because the service would ${would}; if you removed ${key} from your Compose file on purpose, add ${MAY_DROP_LABEL}=${[...meant, ...keys]} to deploy.labels; if the file still sets ${key}, ${client}, so deploy with a tsctl of the cluster's version`;
 }
@@ -110,7 +110,7 @@ function* ofNetworks(before: ServiceSpec, after: ServiceSpec, networkOf: Network
   if (isAlone(has)) return;
   const owner = ownerName(before.task);
   if (owner !== undefined && ownerName(after.task) === undefined) {
-    // tsctl 0.3.0 ignores this mode, and its writes cannot be told from those of 0.4.0.
+    // A deployment through one of Docker's managers arrives without a writer.
     const would = `no longer send its traffic through ${owner}`;
     const ignored = { key: "network_mode", by: [Writer.ENGINE_API, Writer.UNNAMED], would } as const;
     const effect = `stops sending the service's traffic through ${owner} (network_mode in Compose)`;

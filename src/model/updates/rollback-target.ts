@@ -1,6 +1,6 @@
 /**
  * The rules of every return to an earlier version of a stack's service: the undo of a failed deployment, by the leader
- * or by an older tsctl, and the rollback to a release. The module is pure.
+ * or by tsctl, and the rollback to a release. The module is pure.
  */
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { runsToCompletion, wouldRunAgain } from "../stacks/runs-once.js";

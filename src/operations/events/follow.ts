@@ -28,12 +28,12 @@ export interface FollowOptions extends EventSpan {
 
 /** The number of waiting events at which reading pauses; the manager then keeps the place in each stream. */
 const MAX_WAITING = 10_000;
-/** The delay before a manager that had no history is asked again; it may have been upgraded meanwhile. */
+/** The delay before the history is asked for again after a failure. */
 const HISTORY_RETRY_MS = 10_000;
 /** Shorter than the longest time that a timer of Node can wait. */
 const MAX_SLEEP_MS = 3_600_000;
 
-/** @throws NoHistoryError when past events are asked of a manager without a history; ClientError when no manager answers */
+/** @throws ClientError when no manager answers */
 export async function* followEvents(connection: Connection, options: FollowOptions): AsyncGenerator<ClusterEvent> {
   const { since, until, now, signal, onTruncated } = options;
   if (!since && !until) return yield* new LiveEvents(connection, options, undefined).read();

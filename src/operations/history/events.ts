@@ -7,12 +7,11 @@ import {
 } from "../../api/generated/tswarm/v1/history.js";
 import type { Connection } from "../connection.js";
 import { resuming } from "../resuming-stream.js";
-import { explainOutdated } from "./support.js";
 
 /**
  * Yields the events that match, oldest first. A stream that breaks is resumed after its last event, on any manager.
  * @param signal ends the stream
- * @throws NoHistoryError for a manager of an older version; ClientError when no manager answers in time
+ * @throws ClientError when no manager answers in time
  */
 export async function* readEvents(
   connection: Connection,
@@ -30,13 +29,9 @@ export async function* readEventBatches(
 ): AsyncGenerator<HistoryEventsResponse> {
   let next: HistoryEventsRequest = { ...HistoryEventsRequest.fromPartial({}), ...request };
   const open = () => connection.stream(HistoryService.events, next, signal);
-  try {
-    for await (const message of resuming(open, { isEndless: next.follow && !next.until, signal })) {
-      const last = message.events.at(-1);
-      if (last) next = { ...next, last: 0, afterSequence: last.sequence };
-      yield message;
-    }
-  } catch (error) {
-    explainOutdated(error);
+  for await (const message of resuming(open, { isEndless: next.follow && !next.until, signal })) {
+    const last = message.events.at(-1);
+    if (last) next = { ...next, last: 0, afterSequence: last.sequence };
+    yield message;
   }
 }

@@ -6,20 +6,19 @@ import {
   ReleasesService,
   Release_State as State,
 } from "../../api/generated/tswarm/v1/releases.js";
-import { type Connection, hasStatus } from "../connection.js";
+import { type Connection, hasStatus, RpcError } from "../connection.js";
 import { Status } from "../rpc-status.js";
-import { explainOutdated } from "./support.js";
 
 export const SHORT_COMMIT = 7;
 export const NO_RELEASES =
-  "a manager runs Docker or an older tswarm, which does not record the deployments of stacks; upgrade all managers first";
+  'the leader runs Docker, which does not record the deployments of stacks; run "tsctl migrate host" on all managers first';
 
-/** @throws NoHistoryError, RpcError */
+/** @throws RpcError */
 export function listReleases(connection: Connection, stack: string): Promise<ListReleasesResponse> {
   return connection.call(ReleasesService.list, { stack }).catch(explainNoReleases);
 }
 
-/** @param number 0 for the release before the present one @throws NoHistoryError; RpcError when the release cannot be restored */
+/** @param number 0 for the release before the present one @throws RpcError when the release cannot be restored */
 export function planRollback(
   connection: Connection,
   stack: string,
@@ -29,7 +28,7 @@ export function planRollback(
   return connection.call(ReleasesService.planRollback, { stack, number, allowsEmptyVolumes }).catch(explainNoReleases);
 }
 
-/** Returns whether the managers know no releases, or do not show them to this certificate. */
+/** Returns whether the leader is Docker's, or does not show releases to this certificate. */
 export function lacksReleases(error: unknown): boolean {
   return hasStatus(error, Status.UNIMPLEMENTED) || hasStatus(error, Status.PERMISSION_DENIED);
 }
@@ -51,4 +50,6 @@ export function messageText({ origin, state }: Release): string {
   return [origin?.restores && `rollback to ${origin.restores}`, origin?.message].filter(Boolean).join(": ");
 }
 
-const explainNoReleases = (error: unknown): never => explainOutdated(error, NO_RELEASES);
+function explainNoReleases(error: unknown): never {
+  throw hasStatus(error, Status.UNIMPLEMENTED) ? new RpcError(NO_RELEASES, error.code) : error;
+}

@@ -6,11 +6,10 @@ import type { Connection } from "../connection.js";
 import { NotFoundError } from "../failure.js";
 import { serviceName } from "../objects.js";
 import { retryOnConflict } from "../retry-on-conflict.js";
-import { explainOutdated } from "./support.js";
 
-/** Lists the kept revisions, oldest first; the last one is the present specification. @throws NoHistoryError, RpcError */
+/** Lists the kept revisions, oldest first; the last one is the present specification. @throws RpcError */
 export async function listRevisions(connection: Connection, serviceId: string): Promise<readonly Revision[]> {
-  return (await connection.call(HistoryService.listRevisions, { serviceId }).catch(explainOutdated)).revisions;
+  return (await connection.call(HistoryService.listRevisions, { serviceId })).revisions;
 }
 
 /** @throws NotFoundError, which names the revisions that are kept */
@@ -25,7 +24,7 @@ export function findRevision(service: Service, revisions: readonly Revision[], n
 
 /**
  * Rolls a service back to a revision and its image digests. Registry credentials and a migration hold stay.
- * @throws NoHistoryError; RpcError when the revision is not kept, or needs a secret, config or network that is gone
+ * @throws RpcError when the revision is not kept, or needs a secret, config or network that is gone
  */
 export async function rollBackTo(
   connection: Connection,
@@ -44,5 +43,5 @@ export async function rollBackTo(
       }),
     reread: async () =>
       (await connection.call(ControlService.getService, { serviceId, insertDefaults: false })).service,
-  }).catch(explainOutdated);
+  });
 }

@@ -19,7 +19,6 @@ import { serviceRouting } from "../../model/ingress/http-routes.js";
 import { lostProtections } from "../../model/updates/protections.js";
 import { containerOf } from "../../model/workload.js";
 import { type Connection, hasStatus } from "../connection.js";
-import { checkScheduleSupport } from "../jobs/calls.js";
 import { Status } from "../rpc-status.js";
 
 export type ImageOptions = Partial<
@@ -28,7 +27,7 @@ export type ImageOptions = Partial<
 
 export interface Written {
   readonly service: Service | undefined;
-  /** Undefined when there was no tag to resolve, or when the manager runs an older version. */
+  /** Undefined when there was no tag to resolve, or when the leader is Docker's. */
   readonly report?: ImageReport | undefined;
 }
 
@@ -49,10 +48,9 @@ export async function writeNewService(
   spec: ServiceSpec,
   options: ImageOptions = {},
 ): Promise<Written> {
-  await checkScheduleSupport(connection, [spec]);
   const write = { serviceId: "", serviceVersion: undefined, spec, resolve: ResolveImages.WHEN_NEW, ...options };
   const written =
-    needsOptions(spec, options) && (await connection.call(ServiceImagesService.create, write).catch(ifOutdated));
+    needsOptions(spec, options) && (await connection.call(ServiceImagesService.create, write).catch(ifUnsupported));
   return written || connection.call(ControlService.createService, { spec });
 }
 
@@ -62,16 +60,16 @@ export async function writeService(
   change: { readonly serviceId: string; readonly serviceVersion: Version | undefined; readonly spec: ServiceSpec },
   options: ImageOptions = {},
 ): Promise<Written> {
-  await checkScheduleSupport(connection, [change.spec]);
   const write = { ...change, resolve: ResolveImages.WHEN_NEW, ...options };
   const written =
-    needsOptions(change.spec, options) && (await connection.call(ServiceImagesService.update, write).catch(ifOutdated));
+    needsOptions(change.spec, options) &&
+    (await connection.call(ServiceImagesService.update, write).catch(ifUnsupported));
   return written || connection.call(ControlService.updateService, { ...change, rollback: Rollback.NONE });
 }
 
 /**
  * Asks what writes would find out about their images.
- * @returns undefined when the manager runs an older version, or the client may only read
+ * @returns undefined when the leader is Docker's, or the client may only read
  * @throws RpcError
  */
 export async function previewImages(
@@ -82,7 +80,7 @@ export async function previewImages(
   try {
     return (await connection.call(ServiceImagesService.preview, { writes }, timeoutMs)).reports;
   } catch (error) {
-    return hasStatus(error, Status.PERMISSION_DENIED) ? undefined : ifOutdated(error);
+    return hasStatus(error, Status.PERMISSION_DENIED) ? undefined : ifUnsupported(error);
   }
 }
 
@@ -93,8 +91,11 @@ function needsOptions(spec: ServiceSpec, options: ImageOptions): boolean {
   return hasTags(spec) || (takesOverRoutes === true && serviceRouting(spec) !== undefined);
 }
 
-/** A change that no manager supports, such as a new name, is refused with the same code. Control then refuses it again. */
-function ifOutdated(error: unknown): undefined {
+/**
+ * Docker's leader has only the Control API. A change that no manager supports, such as a new name, is refused with the
+ * same code, and Control then refuses it again.
+ */
+function ifUnsupported(error: unknown): undefined {
   if (hasStatus(error, Status.UNIMPLEMENTED)) return undefined;
   throw error;
 }

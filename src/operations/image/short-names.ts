@@ -5,9 +5,7 @@ import { type ClusterImage, ClusterImagesService } from "../../api/generated/tsw
 import { clusterImageName, clusterImagesOf, isClusterImage } from "../../model/images/cluster-images.js";
 import { parseImage } from "../../model/images/image-reference.js";
 import { refusalOf } from "../../model/status/sentence-facts.js";
-import { type Connection, hasStatus } from "../connection.js";
-import { ClientError } from "../failure.js";
-import { Status } from "../rpc-status.js";
+import type { Connection } from "../connection.js";
 
 /** One of the cluster's images, by its full name and digest. */
 export interface PinnedImage {
@@ -32,24 +30,16 @@ export function pinned(name: string, { digest, platform }: ClusterImage): Pinned
   return { image: `${name}@${digest}`, platforms: platform ? [platform] : [] };
 }
 
-/** Lists the cluster's images that these names may stand for. A leader of an older version, or of Docker, has none. @throws ClientError */
+/** Lists the cluster's images that these names may stand for. Docker's leader has none. @throws ClientError */
 export async function findByNames(connection: Connection, texts: readonly string[]): Promise<readonly ClusterImage[]> {
   const names = [...new Set(texts.flatMap((text) => pushedName(text) ?? []))];
   if (names.length === 0) return [];
   try {
     return (await connection.call(ClusterImagesService.list, { names })).images;
   } catch (error) {
-    if (hasStatus(error, Status.UNIMPLEMENTED) || refusalOf(error, "docker-leader")) return [];
+    if (refusalOf(error, "docker-leader")) return [];
     throw error;
   }
-}
-
-/** Explains the failure of a call about the cluster's images that an older version does not know. @throws the error or its explanation */
-export function explainOlderLeader(error: unknown): never {
-  if (!hasStatus(error, Status.UNIMPLEMENTED)) throw error;
-  throw new ClientError(
-    'the managers run an earlier release of tswarm, which cannot store images in the cluster; run "tsctl upgrade" first',
-  );
 }
 
 /**

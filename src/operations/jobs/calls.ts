@@ -1,17 +1,14 @@
 /** Asks the leader about scheduled jobs and their runs. */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import {
   type JobRun,
   type ListSchedulesResponse,
   type ScheduleStatus,
   SchedulesService,
 } from "../../api/generated/tswarm/v1/schedules.js";
-import { hasSchedule } from "../../model/schedules/labels.js";
-import { type Connection, hasStatus, RpcError } from "../connection.js";
+import type { Connection } from "../connection.js";
 import { ClientError, unlessFailed } from "../failure.js";
 import { findService, serviceName } from "../objects.js";
-import { Status } from "../rpc-status.js";
 
 /** A service with a schedule, or with labels that ask for one. */
 export interface Job {
@@ -25,34 +22,22 @@ const LEADER_TIMEOUT_MS = 3000;
 /** An id that no service has, for callers that want no schedule listed. */
 export const NO_SERVICE = "none";
 
-/** Throws the error, or a better one for a manager that does not know schedules. */
-export function explainOutdated(error: unknown): never {
-  if (!hasStatus(error, Status.UNIMPLEMENTED)) throw error;
-  const text = "a manager runs an earlier release of tswarm, which has no schedules; upgrade all managers first";
-  throw new RpcError(text, Status.FAILED_PRECONDITION);
-}
-
 /** @param serviceIds none for all @throws ClientError */
 export function listSchedules(
   connection: Connection,
   serviceIds: readonly string[] = [],
   timeoutMs?: number,
 ): Promise<ListSchedulesResponse> {
-  return connection.call(SchedulesService.listSchedules, { serviceIds }, timeoutMs).catch(explainOutdated);
+  return connection.call(SchedulesService.listSchedules, { serviceIds }, timeoutMs);
 }
 
-/** As {@link listSchedules}, but undefined when no leader that knows them answers. */
+/** As {@link listSchedules}, but undefined when no leader of tswarm answers. */
 export async function findSchedules(
   connection: Connection,
   serviceIds: readonly string[] = [],
   timeoutMs = LEADER_TIMEOUT_MS,
 ): Promise<readonly ScheduleStatus[] | undefined> {
   return (await unlessFailed(listSchedules(connection, serviceIds, timeoutMs)))?.schedules;
-}
-
-/** Refuses a schedule that a leader of an older version would store as any label, and run the job at once. @throws ClientError */
-export async function checkScheduleSupport(connection: Connection, specs: readonly ServiceSpec[]): Promise<void> {
-  if (specs.some(hasSchedule)) await listSchedules(connection, [NO_SERVICE]);
 }
 
 /** Finds a job by id, name or prefix of an id. @throws ClientError, also for a service without a schedule */
@@ -75,5 +60,5 @@ export async function resumeRestored(
 
 /** Returns the runs, the newest first. @throws ClientError */
 export async function listRuns(connection: Connection, serviceId: string): Promise<readonly JobRun[]> {
-  return (await connection.call(SchedulesService.listRuns, { serviceId }).catch(explainOutdated)).runs;
+  return (await connection.call(SchedulesService.listRuns, { serviceId })).runs;
 }

@@ -3,27 +3,19 @@ import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { SchedulesService, type StopRunsResponse } from "../../api/generated/tswarm/v1/schedules.js";
 import { hasEnded } from "../../model/task-states.js";
-import { type Connection, hasStatus } from "../connection.js";
+import type { Connection } from "../connection.js";
 import { ClientError } from "../failure.js";
 import { listNodes, listTasks, nodeName, serviceName } from "../objects.js";
 import { patientConnection } from "../patient-connection.js";
 import { type PollOptions, pollOrFail } from "../poll.js";
-import { Status } from "../rpc-status.js";
 
 /** @param number undefined for all runs @throws ClientError */
-export async function stopRuns(
+export function stopRuns(
   connection: Connection,
   serviceId: string,
   number: number | undefined,
 ): Promise<StopRunsResponse> {
-  try {
-    return await connection.call(SchedulesService.stopRuns, { serviceId, number });
-  } catch (error) {
-    if (!hasStatus(error, Status.UNIMPLEMENTED)) throw error;
-    throw new ClientError(
-      "a manager runs an earlier release of tswarm, which cannot stop a run; upgrade all managers first",
-    );
-  }
+  return connection.call(SchedulesService.stopRuns, { serviceId, number });
 }
 
 /** Waits, also through a change of leaders. @throws ClientError when it takes too long, or a task is on a node that is down */

@@ -6,11 +6,12 @@ import { readRefusal, writeAdvice, writeObjection } from "../../model/status/ref
 import { stopGraceMs } from "../../model/task-limits.js";
 import { isWanted, stateOf } from "../../model/task-states.js";
 import type { Connection } from "../connection.js";
-import { unlessOutdated } from "../volumes/pins.js";
+import { unlessStatus } from "../connection.js";
+import { Status } from "../rpc-status.js";
 
 /**
  * @param volumes those that move first, in their order
- * @returns undefined when the leader is too old to plan
+ * @returns undefined when the leader is Docker's
  */
 export function askDrainPlan(
   connection: Connection,
@@ -18,7 +19,7 @@ export function askDrainPlan(
   volumes: readonly string[] = [],
   timeoutMs?: number,
 ): Promise<DrainPlan | undefined> {
-  return unlessOutdated(connection.call(DrainsService.planDrain, { nodeId, volumes }, timeoutMs));
+  return unlessStatus(Status.UNIMPLEMENTED, connection.call(DrainsService.planDrain, { nodeId, volumes }, timeoutMs));
 }
 
 /** Returns a line for each service that loses a task for as long as the node is away. */

@@ -7,7 +7,6 @@ import { budgetWait, type MemberView } from "../../model/budgets/member-budget.j
 import { isWanted, stateOf } from "../../model/task-states.js";
 import type { Connection } from "../connection.js";
 import type { ClusterSnapshot } from "../snapshot/cluster-snapshot.js";
-import { unlessOutdated } from "../volumes/pins.js";
 
 type Members = Pick<ClusterSnapshot, "nodes" | "services" | "tasks" | "tasksByService" | "tasksByNode">;
 
@@ -17,12 +16,12 @@ export interface LeavingMember {
   readonly wait: string | undefined;
 }
 
-/** A leader that does not know budgets has nothing to override. */
+/** @throws ClientError */
 export async function overrideBudget(
   connection: Connection,
   operation: NonNullable<OverrideBudgetRequest["operation"]>,
 ): Promise<void> {
-  await unlessOutdated(connection.call(BudgetsService.override, { operation }));
+  await connection.call(BudgetsService.override, { operation });
 }
 
 /** Lists the tasks with a budget that still run on a node. */

@@ -12,7 +12,7 @@ import type { Connection } from "../connection.js";
 import { unlessFailed } from "../failure.js";
 import { listNodes, listTasks } from "../objects.js";
 
-/** COMPAT(0.3.0): the view is empty where the manager has given none. */
+/** The view is empty where the manager has not given one in time. */
 export interface Leaderless extends LocalView {
   /** For how long the manager has known no leader. It counts from its own start at most. */
   readonly forMs: number;

@@ -2,10 +2,9 @@
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { type HealthReport, NodeReportsService } from "../../api/generated/tswarm/v1/node_reports.js";
-import { hasFeature, isDockerNode } from "../../model/labels/node-labels.js";
-import { type Connection, hasStatus, TimeoutError } from "../connection.js";
+import { isDockerNode, isTswarmAgent } from "../../model/labels/node-labels.js";
+import { type Connection, TimeoutError } from "../connection.js";
 import { askEachNode } from "../nodes/ask-each-node.js";
-import { Status } from "../rpc-status.js";
 
 /** A node's report with the caller's times before and after the call, or why there is none. */
 export type ReportReply =
@@ -54,16 +53,10 @@ async function askNode<Answer>(
   if (status?.state !== NodeState.READY) return { problem: "not connected to the managers" };
   if (isDockerNode(description))
     return { problem: "the node runs Docker's swarm mode, which sends no report about the host" };
-  if (!hasFeature(description, "node-reports"))
-    return { problem: "the node runs an older tswarm, which sends no report about the host" };
+  if (!isTswarmAgent(description)) return { problem: "the node has not reported what it runs" };
   try {
     return await call(id, timeoutMs);
   } catch (error) {
-    if (hasStatus(error, Status.UNIMPLEMENTED))
-      return {
-        problem:
-          "the request for a report failed, because one of the managers runs an older tswarm; upgrade the managers",
-      };
     return error instanceof TimeoutError ? LATE : { problem: (error as Error).message };
   }
 }

@@ -1,6 +1,6 @@
 /**
  * Finds the settings of a service that Docker's managers would store as any label, and then ignore. Clients have them
- * checked before they write anything. Routes and schedules have calls of their own. The module is pure.
+ * checked before they write anything. The module is pure.
  */
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { usesBackupLabels } from "../../model/backups/labels.js";

@@ -7,8 +7,7 @@ import { secretNamed, secretVariablesOf } from "../../model/secrets/secret-varia
 import { readWorkload } from "../../model/workload.js";
 import type { Connection } from "../../operations/connection.js";
 import { unlessFailed } from "../../operations/failure.js";
-import { checkScheduleSupport } from "../../operations/jobs/calls.js";
-import { asksForRoutes, tryChanges, warningsIn } from "../../operations/warnings/route-warnings.js";
+import { tryChanges, warningsIn } from "../../operations/warnings/route-warnings.js";
 import { stoppedOldServices } from "../plan/handover-plan.js";
 import type { LiveObjects } from "../plan/live-stack.js";
 import type { PayloadKind } from "../plan/payload-versions.js";
@@ -36,12 +35,9 @@ export async function checkChanges(
   isPruned = false,
 ): Promise<readonly string[]> {
   if (!changesAnything(plan) && !(isPruned && plan.orphans.length > 0)) return [];
-  const written = plan.services.flatMap(({ action, wanted }) => (action === "keep" ? [] : wanted.spec));
-  await checkScheduleSupport(connection, written);
   const serviceIds = isPruned ? orphanIds(plan) : [];
   const request = { ...changesOf(plan, live, ignoreOrder), removed: { serviceIds } };
-  const needsRoutes = plan.services.some((one) => asksForRoutes(one.wanted.spec, one.live?.spec));
-  const answer = await tryChanges(connection, request, needsRoutes);
+  const answer = await tryChanges(connection, request);
   const { refusals } = answer;
   const changes = plan.services.map((one) => ({ current: one.live, spec: one.wanted.spec }));
   if (refusals.length === 0) return warningsIn(answer, changes);

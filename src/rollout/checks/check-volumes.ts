@@ -4,7 +4,6 @@ import type { ForeseenWait } from "../../api/generated/tswarm/v1/volume_pins.js"
 import { listWarnings } from "../../model/network/listed-ports.js";
 import { openingWarnings } from "../../model/ports/publish-opening.js";
 import { isPassing } from "../../model/status/refusal.js";
-import { foreseenWaits } from "../../model/status/sentence-facts.js";
 import { slotUser, volumeUses } from "../../model/volumes/volume-use.js";
 import { processRuntime, readWorkload } from "../../model/workload.js";
 import { type Connection, RpcError } from "../../operations/connection.js";
@@ -48,7 +47,7 @@ export async function checkVolumes(
       const change = { current: service.live, spec: specToCheck(service, plan, live), stopped };
       const opened = [openingWarnings, listWarnings].flatMap((find) => find(service.live?.spec, service.wanted.spec));
       const answer = await checkChange(connection, change, options);
-      const waits = foreseenWaits(answer);
+      const waits = answer.waits?.all ?? [];
       const warnings = [...answer.warnings, ...opened].flatMap((text): PlanWarning | [] => {
         const wait = waits.find(({ warning }) => warning === text);
         // The leader sees one service at a time, and names only two of its volumes.

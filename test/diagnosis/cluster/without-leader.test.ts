@@ -74,7 +74,7 @@ test("no new cluster is suggested while enough managers answer", (t) => {
 
 for (const [title, snapshot, services, good] of [
   ["a manager's view", seeing("dead", "unreachable"), ["Unreachable", "Running", "Unknown"], 1],
-  ["a manager of an earlier release", snapshotWith({}), ["Unknown", "Unknown", "Unknown"], 0],
+  ["a manager that gives no view", snapshotWith({}), ["Unknown", "Unknown", "Unknown"], 0],
 ] as const) {
   test(`the dashboard counts only what is known from ${title}`, (t) => {
     const seen = viewerSnapshot(snapshot);

@@ -23,7 +23,6 @@ import { driftProblems } from "../../../src/diagnosis/network/drift-problems.js"
 import type { WordedProblem } from "../../../src/diagnosis/problem.js";
 import { leaderGaps } from "../../../src/diagnosis/sources/sources.js";
 import { takeSnapshot } from "../../../src/diagnosis/take-snapshot.js";
-import { FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
 import { STACK_LABEL } from "../../../src/model/labels/stack-labels.js";
 import { USER_STOP_LABEL } from "../../../src/model/stacks/user-stop.js";
 import { splitWords } from "../../../src/model/text/split-words.js";
@@ -31,6 +30,7 @@ import { type Connection, RpcError, TimeoutError } from "../../../src/operations
 import { Status } from "../../../src/operations/rpc-status.js";
 import { type ClusterObjects, snapshotOf } from "../../../src/operations/snapshot/cluster-snapshot.js";
 import { NO_PINS } from "../../../src/operations/volumes/pins.js";
+import { AGENT_LABELS } from "../../agent-labels.js";
 import { DOWN, idOf, NOW_MS, node, restarting, service, task } from "../sample-cluster.js";
 
 const H1 = node("h1");
@@ -207,7 +207,7 @@ test("a stopped service of a stack is named, and does not count as ready", (t) =
   });
 });
 
-test("a source that is late is missing, and one that an older leader lacks is not", async (t) => {
+test("a source that is late is missing, and one that Docker's leader lacks is not", async (t) => {
   const pageWith = async (listTargets: (timeoutMs: number) => Promise<never>) => {
     const call = async ({ path }: { readonly path: string }, _: unknown, timeoutMs: number) =>
       path === NotificationsService.listTargets.path ? listTargets(timeoutMs) : EMPTY_LISTS;
@@ -224,7 +224,7 @@ test("a source that is late is missing, and one that an older leader lacks is no
 
 test("the tasks of a called service whose node is late are missing evidence", async (t) => {
   const [web, db] = ["web", "db"].map((name) => service(name, { networks: [{ target: "shop" }] }));
-  const nodes = ["h1", "h2"].map((name) => node(name, {}, { [FEATURES_LABEL]: "node-reports" }));
+  const nodes = ["h1", "h2"].map((name) => node(name, {}, AGENT_LABELS));
   const snapshot = snapshotOf({
     nodes,
     services: [web!, db!],

@@ -59,7 +59,10 @@ test("a route is shown with its name, its port and what protects it", (t) => {
 
 test("a closed route is one problem, with the command that opens it", (t) => {
   const closedBecause = 'there is no policy sso: create it with "tsctl ingress policy set sso KEY=VALUE"';
-  const unmet = [{ serviceId: WEB.id, text: `route ${SHOP}/admin is closed, and answers 503: ${closedBecause}` }];
+  const closure = { closedBecause, text: "there is no policy sso", command: "tsctl ingress policy set sso KEY=VALUE" };
+  const unmet = [
+    { serviceId: WEB.id, text: `route ${SHOP}/admin is closed, and answers 503: ${closedBecause}`, closure },
+  ];
   const objects = serving([WEB], { rules: { admin: { closedBecause } }, unmet, lastMinute: [100, 100] });
   t.deepEqual(lines(objects), [
     `error web | ${SHOP}/admin is closed and answers 503 | there is no policy sso | tsctl ingress policy set sso KEY=VALUE`,

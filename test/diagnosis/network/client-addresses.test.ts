@@ -4,10 +4,10 @@ import { PortConfig_PublishMode as PublishMode } from "../../../src/api/generate
 import { describe } from "../../../src/diagnosis/explain/describe.js";
 import { PREDEFINED_LABEL } from "../../../src/model/network/node-local-networks.js";
 import { snapshotOf } from "../../../src/operations/snapshot/cluster-snapshot.js";
+import { AGENT_LABELS } from "../../agent-labels.js";
 import { NOW_MS, node, service, task } from "../sample-cluster.js";
 
-const EARLIER = { "tswarm.load-balancer": "nftables", "tswarm.addresses": "eth0=2001:db8::1,lo=::1" };
-const current = (name: string) => node(name, {}, { ...EARLIER, "tswarm.features": "pseudo-ipv4" });
+const current = (name: string) => node(name, {}, { ...AGENT_LABELS, "tswarm.addresses": "eth0=2001:db8::1,lo=::1" });
 const docker = (name: string) => node(name, { description: { engine: { engineVersion: "28.5.2" } } });
 const many = (count: number) => Array.from({ length: count }, (_, index) => current(`h${index + 1}`));
 const BRIDGE = Network.fromPartial({
@@ -29,13 +29,6 @@ const CASES: readonly (readonly [
   ["a node of Docker", [current("h1"), docker("h2")], [`${NAT} while the cluster has nodes of Docker: h2`]],
   ["a task on a node of Docker", [docker("h1")], [`${NAT} while the cluster has nodes of Docker: h1`, ENGINE]],
   ["the network bridge", [current("h1")], [ENGINE], BRIDGE],
-  [
-    "an earlier release",
-    [current("h1"), node("h2", {}, EARLIER), node("h3", {}, { ...EARLIER, "tswarm.addresses": "eth0=fe80::1,lo=::1" })],
-    [
-      "IPv6 clients of ports 25, 26 appear to its tasks with an internal address instead of their own, until you upgrade h2",
-    ],
-  ],
 ];
 
 for (const [title, nodes, texts, network] of CASES) {

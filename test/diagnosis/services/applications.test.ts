@@ -216,7 +216,7 @@ const CASES: Readonly<Record<string, readonly [ClusterObjects, RegExp]>> = {
   ],
   "requests have failed since the update": [failingRequests(305, 9), /\| tsctl service rollback web$/],
   "requests were answered after the update": [failingRequests(120, 9), /\| tsctl service logs --tail 50 web$/],
-  "requests fail under a leader of an earlier release": [failingRequests(undefined, 9), /\| tsctl service logs/],
+  "requests fail since an unknown time": [failingRequests(undefined, 9), /\| tsctl service logs/],
   "requests fail while a task is replaced": [failingRequests(305, 9, 5), /\| tsctl service logs/],
   "requests have failed during a reboot": [
     failingRequests(305, 0, 20),

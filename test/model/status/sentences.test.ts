@@ -1,11 +1,9 @@
 /** The sentences are those that released versions and Docker have stored, so this table never changes with the writers. */
 import test from "ava";
 import { splitOutput } from "../../../src/model/status/program-output.js";
-import { readClosedReason } from "../../../src/model/status/sentence-facts.js";
 
 // biome-ignore format: a table
 const CASES: readonly (readonly [read: (sentence: string) => unknown, sentence: string, meaning: unknown])[] = [
-  [readClosedReason, 'there is no policy a: create it with "tsctl ingress policy set a"', { text: "there is no policy a", command: "tsctl ingress policy set a" }],
   [splitOutput, "the check exited with status 1: a: exited with status 2: b", { text: "the check exited with status 1", output: "a: exited with status 2: b" }],
   [splitOutput, "the dump command wrote nothing to its standard output: a", { text: "the dump command wrote nothing to its standard output", output: "a" }],
   [splitOutput, "image a cannot be pulled: no such host", { text: "image a cannot be pulled: no such host" }],

@@ -91,7 +91,7 @@ test("a port keeps its address when its number is rolled back, but not on the ho
   });
 });
 
-test("a change by hand that takes an access rule from a route gets a warning from an older leader too", (t) => {
+test("a change by hand that takes an access rule from a route gets a warning also where the leader may not be asked", (t) => {
   const warnings = (before: ServiceSpec, after: ServiceSpec) =>
     warningsIn(CheckChangesResponse.fromPartial({}), [{ current: Service.fromPartial({ spec: before }), spec: after }]);
   t.regex(

@@ -14,7 +14,6 @@ import { type CommandDefinition, repeated } from "../../command-maker.js";
 import { CommandError, ExitCode, UsageError } from "../../failure.js";
 import { FlagReader, nonEmpty } from "../../flag-reader.js";
 import type { Action } from "../../invocation.js";
-import { explainOlder } from "../../task/older-access.js";
 import { findAnyTask } from "../../task/running.js";
 import type { Terminal } from "../../terminal.js";
 import { formatRoughSize, formatSize, parseSize, parseWhole } from "../../values/amount.js";
@@ -44,8 +43,6 @@ const capture: Action = async (invocation) => {
     const call = await connection.exchange(TaskCaptureService.capture);
     void call.send({ nodeId: task.nodeId, part: { $case: "begin", value: begin } });
     return await follow(call, begin, taskName(task), file, terminal);
-  } catch (error) {
-    throw explainOlder(error, "net capture", taskName(task));
   } finally {
     await file.close();
   }

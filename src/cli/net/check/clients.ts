@@ -7,7 +7,7 @@
 import { ProbeOutcome as Outcome, ProbeKind, type ProbeResult } from "../../../api/generated/tswarm/v1/probe.js";
 import { about, say } from "../../../model/findings/finding.js";
 import { outerAddress } from "../../../model/labels/node-labels.js";
-import { bareAddress, contains, parseAddress, parseRange } from "../../../model/network/address.js";
+import { contains, parseAddress, parseRange } from "../../../model/network/address.js";
 import { serviceName } from "../../../operations/objects.js";
 import { isRunning } from "../../task/running.js";
 import type { CompletedProbe, ProbeFinding } from "./diagnose.js";
@@ -86,18 +86,13 @@ async function addressesInstead(
     return running.slice(0, maxTasks).map(({ id, nodeId }) => ({ nodeId, probe: { ...question, from: id } }));
   });
   const answers = [...(await send(questions.flat()))];
-  const mesh = new Set(
-    nodes.flatMap(({ attachments }) => attachments.flatMap(({ addresses }) => addresses.map(bareAddress))),
-  );
   return connections.map(({ nodeId, result: { localAddress } }, at) => {
     const own = answers.splice(0, questions[at]!.length);
     const seen = own.filter(({ outcome }) => outcome === Outcome.PROBE_ANSWERED);
-    const addresses = new Set(seen.flatMap(({ sources, found }) => (sources ?? found).split(" ")));
+    const addresses = new Set(seen.flatMap(({ sources }) => sources?.split(" ") ?? []));
     if (addresses.has(localAddress) || own.some(({ outcome }) => outcome === Outcome.PROBE_FAILED)) return [];
     // Behind NAT, the client's address is that of its router.
     if (nodes.some((node) => node.id === nodeId && addresses.has(outerAddress(node)))) return [];
-    // An older agent names any one client with that source port, so only the routing mesh's own addresses are evidence.
-    const isComplete = seen.every(({ sources }) => sources !== undefined);
-    return [...addresses].filter((address) => isComplete || mesh.has(address)).sort();
+    return [...addresses].sort();
   });
 }

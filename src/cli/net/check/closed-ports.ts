@@ -1,7 +1,7 @@
 /** Names the nodes on which a restricted port is closed. That may be intended, so it is no failure. The module is pure. */
 import type { Node, Service } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { PortConfig_PublishMode as PublishMode } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { hasFeature, lacksFeature } from "../../../model/labels/node-labels.js";
+import { ignoresAllowLists, isDockerNode, isTswarmAgent } from "../../../model/labels/node-labels.js";
 import { ALLOW_FROM_LABEL, allowListOf } from "../../../model/network/allow-lists.js";
 import { portRanges } from "../../../model/ports/port-ranges.js";
 import { restrictionOf } from "../../../model/ports/publish-label.js";
@@ -27,10 +27,10 @@ export function closedPortWarnings({ nodes, services, tasks }: ClusterFacts): re
       const closed = concerned.filter((node) => node.description && openAddresses(node, addresses)?.length === 0);
       const where = addresses.join(", ");
       const line = (isAble: boolean, why: string) => {
-        const names = closed.filter((node) => hasFeature(node.description, "publish-address") === isAble).map(nodeName);
+        const names = closed.filter((node) => isTswarmAgent(node.description) === isAble).map(nodeName);
         return names.length === 0 ? [] : [`${name} is not published on ${nodeList(names.sort())}: ${why}`];
       };
-      return [...line(true, `no address matches ${where}`), ...line(false, `${where} needs this release of tswarm`)];
+      return [...line(true, `no address matches ${where}`), ...line(false, `${where} needs tswarm instead of Docker`)];
     });
   });
   return [...new Set([...lines, ...services.flatMap((service) => listWarnings(nodes, service))])];
@@ -41,9 +41,12 @@ function listWarnings(nodes: readonly Node[], service: Service): readonly string
   const name = serviceName(service);
   if (!list || servicePorts(service).length === 0) return [];
   if (list.problem) return [`all ports of ${name} are closed: ${list.problem}`];
-  const older = nodes.filter(({ description }) => lacksFeature(description, "allow-lists")).map(nodeName);
-  if (older.length === 0) return [];
-  return [
-    `${name} is not published on ${nodeList(older.sort())}: ${ALLOW_FROM_LABEL} needs this release of tswarm; upgrade tswarm there`,
-  ];
+  const unable = nodes.filter(({ description }) => ignoresAllowLists(description));
+  const byNeed = Map.groupBy(unable, ({ description }) =>
+    isDockerNode(description) ? "tswarm instead of Docker" : "nf_tables in the kernel",
+  );
+  return [...byNeed].map(
+    ([need, some]) =>
+      `${name} is not published on ${nodeList(some.map(nodeName).sort())}: ${ALLOW_FROM_LABEL} needs ${need}`,
+  );
 }

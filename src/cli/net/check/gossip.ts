@@ -8,7 +8,6 @@ import { ProbeOutcome as Outcome, Probe, ProbeKind } from "../../../api/generate
 import { about, type Finding, say, wordsOf } from "../../../model/findings/finding.js";
 import { dataPathAddress, TUNNEL_ADDRESS_LABEL } from "../../../model/labels/node-labels.js";
 import { GOSSIP_PORT, WITHOUT_GOSSIP } from "../../../model/network/gossip-port.js";
-import { gossipCauseOf } from "../../../model/status/sentence-facts.js";
 import { nameList } from "../../../operations/name-list.js";
 import { nodeName } from "../../../operations/objects.js";
 import { hasAnswered, isGossiping, type NodeView } from "../members/views.js";
@@ -35,7 +34,7 @@ const PROTOCOLS = [
   { protocol: "udp", kind: ProbeKind.PROBE_GOSSIP },
 ] as const;
 
-/** Returns the warnings. Nodes without a view, such as older agents, neither send probes nor get them. */
+/** Returns the warnings. Nodes without a view, such as Docker's, neither send probes nor get them. */
 export async function checkGossip(
   nodes: readonly Node[],
   views: readonly NodeView[],
@@ -91,7 +90,7 @@ function otherAddresses(nodes: readonly Node[], own: Node): string {
 
 function notGossiping(node: NodeView): readonly GossipWarning[] {
   if (!hasAnswered(node) || isGossiping(node)) return [];
-  const { problem, cause = gossipCauseOf(problem) } = node.view;
+  const { problem, cause = Cause.FAILED } = node.view;
   const { warning } = about("gossip", { node: node.hostname, from: [] });
   // A newer node may know more causes.
   const known = cause in ADVICE ? cause : Cause.FAILED;

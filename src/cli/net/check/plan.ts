@@ -11,7 +11,12 @@ import {
 import { Probe, ProbeKind } from "../../../api/generated/tswarm/v1/probe.js";
 import { callingAddresses, clientRefusal, hasClientList } from "../../../diagnosis/connections/lists.js";
 import { type Encryption, encryptionOf } from "../../../model/encryption/network-encryption.js";
-import { BOUND_ADDRESS_LABEL, isTswarmAgent, lacksFeature, outerAddress } from "../../../model/labels/node-labels.js";
+import {
+  BOUND_ADDRESS_LABEL,
+  ignoresAllowLists,
+  isTswarmAgent,
+  outerAddress,
+} from "../../../model/labels/node-labels.js";
 import { bareAddress } from "../../../model/network/address.js";
 import { CLOSED_PORT } from "../../../model/network/closed-port.js";
 import { nodeLocalDriver } from "../../../model/network/node-local-networks.js";
@@ -211,7 +216,7 @@ class Planner {
       const listed = { protocol: port.protocol === Protocol.UDP ? "udp" : "tcp", port: port.publishedPort } as const;
       const hasList = hasClientList(service, listed);
       const answers = ({ id, description }: Node) =>
-        !(hasList && lacksFeature(description, "allow-lists")) &&
+        !(hasList && ignoresAllowLists(description)) &&
         (port.publishMode !== PublishMode.HOST ||
           this.#running.some(({ serviceId, nodeId }) => serviceId === service.id && nodeId === id));
       // A node may call with any of its addresses.

@@ -10,7 +10,7 @@ import {
   type FollowClientRequest,
 } from "../../../api/generated/tswarm/v1/probe.js";
 import { callingAddresses } from "../../../diagnosis/connections/lists.js";
-import { BOUND_ADDRESS_LABEL, hasFeature, outerAddress } from "../../../model/labels/node-labels.js";
+import { BOUND_ADDRESS_LABEL, isTswarmAgent, outerAddress } from "../../../model/labels/node-labels.js";
 import { canonicalIp, scopeOf } from "../../../model/network/address.js";
 import type { TransportPort } from "../../../model/network/allow-lists.js";
 import { networkOfNode } from "../../../model/network/node-local-networks.js";
@@ -138,7 +138,7 @@ export function requestOf({ client, port, isAnyClient }: ClientQuestion, entranc
   const { node, service, config, task, address } = entrance;
   const addresses = [...(restrictionOf(service.spec).addressesOf(config) ?? [])];
   const targetPort = task ? config.targetPort : port.port;
-  const isNative = hasNativeIpv6(service.spec) && hasFeature(node.description, "native-ipv6");
+  const isNative = hasNativeIpv6(service.spec) && isTswarmAgent(node.description);
   const ofSandbox = client.includes(":") && !isNative ? Delivery.RELAYED : Delivery.FORWARDED;
   return {
     nodeId: node.id,

@@ -12,7 +12,7 @@ import type { Missing } from "../../../diagnosis/missing-evidence.js";
 import { currentPortNote } from "../../../diagnosis/services/current-port-note.js";
 import { nodeArgument } from "../../../diagnosis/wording.js";
 import { type Advice, type Finding, say } from "../../../model/findings/finding.js";
-import { lacksFeature } from "../../../model/labels/node-labels.js";
+import { ignoresAllowLists, isDockerNode } from "../../../model/labels/node-labels.js";
 import { scopeOf } from "../../../model/network/address.js";
 import { ALLOW_FROM_LABEL } from "../../../model/network/allow-lists.js";
 import { transportPort } from "../../../model/network/list-ports.js";
@@ -65,9 +65,12 @@ function portStep(question: ClientQuestion, entrance: Entrance): Finding {
   const name = serviceName(service);
   const absence = withoutPort(entrance);
   if (absence) return PORT.error("unpublished", absence, run("service inspect --pretty", name));
-  if (hasClientList(service, question.port) && lacksFeature(node.description, "allow-lists")) {
+  if (hasClientList(service, question.port) && ignoresAllowLists(node.description)) {
     const found = say`the node cannot apply ${ALLOW_FROM_LABEL}, so it keeps the port closed`;
-    return PORT.error("lacks-lists", found, say`upgrade ${nodeName(node)}`);
+    const remedy = isDockerNode(node.description)
+      ? say`run "tsctl migrate host" on ${nodeName(node)}`
+      : say`use a kernel with nf_tables on ${nodeName(node)}`;
+    return PORT.error("lacks-lists", found, remedy);
   }
   const isRelayed = requestOf(question, entrance).delivery === Delivery.RELAYED;
   if (isRelayed && question.port.protocol === "sctp") {

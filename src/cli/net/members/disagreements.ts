@@ -104,7 +104,6 @@ function absences(nodes: readonly NodeView[]): readonly string[] {
 function whyAbsent(node: NodeView): string | undefined {
   if (hasAnswered(node)) return isGossiping(node) ? undefined : `no gossip: ${node.view.problem}`;
   if (node.status === "docker") return undefined;
-  if (node.status === "older agent") return "older tswarm without gossip and tunnel probes";
   return node.status === "down" ? "down" : node.reason.replace(`node ${node.hostname}`, "").replace(/^:? (is )?/, "");
 }
 

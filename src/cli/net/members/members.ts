@@ -30,8 +30,7 @@ const showMembers: Action = async (invocation) => {
     if (connection.staleMs > 0) throw new CommandError("the managers have no leader");
     const asked = argument === undefined ? nodes : [await findNode(connection, argument)];
     const views = (await askForViews(connection, asked)).map((view) => withDockerMembers(view, nodes));
-    const older = views.find(({ status }) => status === "older manager");
-    const only = older ?? (argument === undefined ? undefined : views[0]);
+    const only = argument === undefined ? undefined : views[0];
     if (!only) await printSummary(invocation, views, hostnamesOf(nodes));
     else if (hasAnswered(only)) await printView(invocation, only, hostnamesOf(nodes));
     else throw new CommandError(only.reason);

@@ -3,10 +3,9 @@ import type { Node } from "../../../api/generated/docker/swarmkit/v1/objects.js"
 import { NodeStatus_State as NodeState } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { type MembersResponse, NodeMembersService } from "../../../api/generated/tswarm/v1/members.js";
 import { isDockerNode } from "../../../model/labels/node-labels.js";
-import { type Connection, hasStatus, UnknownCallError } from "../../../operations/connection.js";
+import type { Connection } from "../../../operations/connection.js";
 import { askEachNode } from "../../../operations/nodes/ask-each-node.js";
 import { byName } from "../../../operations/objects.js";
-import { Status } from "../../../operations/rpc-status.js";
 
 /** A node's view, or why there is none. */
 export type NodeView = { readonly id: string; readonly hostname: string } & (
@@ -14,7 +13,7 @@ export type NodeView = { readonly id: string; readonly hostname: string } & (
   | { readonly status: Absence; readonly reason: string }
 );
 
-export type Absence = "down" | "no answer" | "older agent" | "older manager" | "docker";
+export type Absence = "down" | "no answer" | "docker";
 
 export type AnsweredView = Extract<NodeView, { readonly status: "answered" }>;
 
@@ -44,23 +43,8 @@ export async function askForViews(
         reason: `node ${name} runs Docker's Swarm mode, which does not report its view`,
       } as const;
     }
-    try {
-      const view = await connection.call(NodeMembersService.view, { nodeId, problemOnly });
-      return { status: "answered", view } as const;
-    } catch (error) {
-      if (!hasStatus(error, Status.UNIMPLEMENTED)) throw error;
-      // A manager that knows the call refuses it in the name of a node that does not.
-      return error instanceof UnknownCallError
-        ? ({
-            status: "older manager",
-            reason:
-              "a manager runs an older tswarm, which cannot ask other nodes for their lists of peers; upgrade that manager",
-          } as const)
-        : ({
-            status: "older agent",
-            reason: `node ${name} runs an older tswarm, which cannot list its peers; upgrade that node`,
-          } as const);
-    }
+    const view = await connection.call(NodeMembersService.view, { nodeId, problemOnly });
+    return { status: "answered", view } as const;
   });
   const down = new Set(nodes.filter(({ status }) => status?.state === NodeState.DOWN).map(({ id }) => id));
   return replies

@@ -24,7 +24,7 @@ export function destinationsOf(evidence: Evidence, { id }: Service): readonly De
 function byService({ observations }: Evidence): ReadonlyMap<string, readonly Destination[]> {
   const found = new Map<string, Destination[]>();
   for (const { nodeId, result } of observations) {
-    // An older node, or one that was asked for all items, has an item for each sandbox.
+    // A node that was asked for all items has an item for each sandbox.
     const shared = result?.summary?.destinations ?? result?.items.map((item) => ({ item, sandboxes: 1 })) ?? [];
     for (const { item, sandboxes } of shared) {
       if (item?.kind !== "destination" || item.state === ItemState.ITEM_MISSING) continue;

@@ -21,8 +21,6 @@ export interface List {
   readonly entries: readonly string[];
   /** How many connections it has refused on all nodes, since it has changed. */
   readonly refused: number;
-  /** The nodes that count refusals, but are too old to remember them. */
-  readonly forgetfulNodeIds: readonly string[];
   /** Whether a node had no room for some of the peers. */
   readonly hasOmitted: boolean;
   /** The nodes that are down or have not answered, and may have an earlier list. */
@@ -52,10 +50,10 @@ export function listsOf({ snapshot, services, observations }: Evidence): readonl
     ([ALLOW_FROM_LABEL, ALLOW_TO_LABEL] as const).flatMap((label) => {
       const list = allowListOf(label, service.spec?.annotations?.labels);
       if (!list) return [];
-      const counts = observations.flatMap(({ nodeId, result }) =>
+      const counts = observations.flatMap(({ result }) =>
         (result?.refusals?.lists ?? [])
           .filter((one) => one.serviceId === service.id && one.label === label && one.connections > 0)
-          .map(({ connections }) => ({ nodeId, connections, history: result!.refusals!.history })),
+          .map(({ connections }) => ({ connections, history: result!.refusals!.history })),
       );
       return {
         service: serviceName(service),
@@ -63,7 +61,6 @@ export function listsOf({ snapshot, services, observations }: Evidence): readonl
         unreadNodeIds,
         entries: list.entries.map(({ text }) => text),
         refused: counts.reduce((sum, { connections }) => sum + connections, 0),
-        forgetfulNodeIds: counts.flatMap(({ nodeId, history }) => (history ? [] : nodeId)),
         hasOmitted: counts.some(({ history }) =>
           label === ALLOW_FROM_LABEL ? history?.hasOmittedClients : history?.hasOmittedDestinations,
         ),

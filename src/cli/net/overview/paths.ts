@@ -25,7 +25,7 @@ export type Entry = { readonly service: string } & (
 
 export interface BalancedPath {
   readonly kind: "balanced";
-  /** How a task of the node itself gets its connections. An older node does not tell. */
+  /** How a task of the node itself gets its connections. It is "untold" if the node names neither a direct path nor a detour. */
   readonly local: "direct" | "balanced" | "untold" | undefined;
   /** Why the direct path is not taken, in the node's words. */
   readonly detours: readonly string[];

@@ -189,13 +189,8 @@ function addressLines({ addresses, columns }: Page): Lines {
 function listLines(page: Page): Lines {
   if (page.lists.length === 0) return page.backends.length > 0 ? ["No allow list is set."] : [];
   const { shown, more } = limited(page, page.lists, MOST.lists);
-  const line = ({ service, label, entries, refused, forgetfulNodeIds, hasOmitted }: List): string => {
-    const remarks = [
-      refused > 0 && `${refused} refused`,
-      hasOmitted && "not all are remembered",
-      forgetfulNodeIds.length > 0 &&
-        `tswarm on ${nodesText(page, forgetfulNodeIds)} is too old to report the refused addresses`,
-    ].filter(Boolean);
+  const line = ({ service, label, entries, refused, hasOmitted }: List): string => {
+    const remarks = [refused > 0 && `${refused} refused`, hasOmitted && "not all are remembered"].filter(Boolean);
     const listed = firstFew(entries, page.all || page.full ? entries.length : MOST.listEntries);
     const owner = page.subject.kind === "network" ? ` of ${service}` : "";
     return `${label}${owner}: ${listed}${remarks.length > 0 ? ` (${remarks.join("; ")})` : ""}`;

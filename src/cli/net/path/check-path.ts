@@ -27,13 +27,7 @@ import { pathFindings } from "./verdict.js";
 /** Each caller connects to each backend, so their number is limited. */
 const MAX_CALLERS = 16;
 /** With these, the caller's node has not made the connection. */
-const NOT_ASKED = [
-  Status.UNIMPLEMENTED,
-  Status.UNAVAILABLE,
-  Status.FAILED_PRECONDITION,
-  Status.NOT_FOUND,
-  Status.PERMISSION_DENIED,
-];
+const NOT_ASKED = [Status.UNAVAILABLE, Status.FAILED_PRECONDITION, Status.NOT_FOUND, Status.PERMISSION_DENIED];
 
 export const checkPath: Action = async (invocation) => {
   const [from = "", destination] = invocation.args;
@@ -84,12 +78,7 @@ async function check(connection: Connection, question: Question): Promise<Caller
   } catch (error) {
     const isOfNode = error instanceof TimeoutError || NOT_ASKED.some((code) => hasStatus(error, code));
     if (!isOfNode) throw error;
-    const [why, advice] = hasStatus(error, Status.UNIMPLEMENTED)
-      ? [
-          say`the manager or node ${caller.node} runs an older tswarm without this check`,
-          "upgrade it, or specify a task on another node",
-        ]
-      : [(error as Error).message, hasStatus(error, Status.PERMISSION_DENIED) ? "" : "specify another task"];
-    return { ...caller, steps: [CONNECTION.unknown("not-tried", say`not tried: ${why}`, advice)] };
+    const advice = hasStatus(error, Status.PERMISSION_DENIED) ? "" : "specify another task";
+    return { ...caller, steps: [CONNECTION.unknown("not-tried", say`not tried: ${(error as Error).message}`, advice)] };
   }
 }

@@ -1,6 +1,6 @@
 /**
  * Puts the failure of an update into tsctl's errors, with the causes as update-wording.ts words them. The leader's own
- * sentences stay as they are, because older versions read them. The module is pure.
+ * sentences stay as they are, because stored statuses have them. The module is pure.
  */
 
 import {
@@ -54,7 +54,7 @@ export function shownStartFailure(message: string): string {
 function endText(error: string): string {
   if (error === "exit status 0") return "exited with status 0, but was expected to keep running";
   if (error === "no error message") return "failed without giving a reason";
-  // COMPAT(0.6.0): its leader says this of a task that has completed, too.
+  // A record of 0.6.0 says this of a task that has completed, too.
   return error === "no reason" ? "ended for an unknown reason" : `ended with an error: ${error}`;
 }
 

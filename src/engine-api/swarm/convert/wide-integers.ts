@@ -1,6 +1,6 @@
 /**
- * Keeps the integers beyond 2^53 of a specification. The cluster's messages hold them as a `number`, and nodes of earlier releases reject a message
- * with a larger one. So the message gets a stand-in with the same effect, and a label has the exact value, which clients see in its place.
+ * Keeps the integers beyond 2^53 of a specification. The cluster's messages hold them as a `number`, which cannot be
+ * larger without losing digits. So the message gets a stand-in with the same effect, and a label has the exact value, which clients see in its place.
  */
 import type { Annotations } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import type { Codec } from "./codec.js";

@@ -52,7 +52,7 @@ async function* linesOf(
       }
       return;
     } catch (error) {
-      // On a worker, and with a manager of an earlier release, the engine's past events are all that there are. A stream that has begun is
+      // On a worker, the engine's past events are all that there are. A stream that has begun is
       // broken off instead, so that its client can ask again from its last event.
       if (hasBegun || !(error instanceof ClientError)) throw error;
     }

@@ -122,7 +122,7 @@ export const serviceHandlers: Handlers = {
     const current = await findService(connection, call.params.id!);
     const spec = await sentService(call, cluster, current.spec);
     const isRollback = rollback === Rollback.PREVIOUS;
-    // These guards are checked here, so that they hold under the leaders of earlier releases too.
+    // These guards are checked here, so that they hold under Docker's leader too.
     const opening = isRollback ? undefined : (unaskedOpening(current.spec, spec) ?? unmeantDrop(current.spec, spec));
     if (opening !== undefined) throw new ApiError(400, opening);
     const ofHold = await holdOptions(connection, current, isRollback);
@@ -149,13 +149,12 @@ export const serviceHandlers: Handlers = {
 
 /** The answer to a removal has no place for a warning, so the leader keeps the service's protected routes from opening. */
 async function removeUnwarned(connection: Connection, { id: serviceId, spec }: Service): Promise<void> {
-  const ifOtherLeader = (error: unknown): undefined => {
-    // A leader of an earlier release, or one of Docker's.
-    if (![Status.UNIMPLEMENTED, Status.FAILED_PRECONDITION].some((code) => hasStatus(error, code))) throw error;
+  const ifDockerLeads = (error: unknown): undefined => {
+    if (!hasStatus(error, Status.FAILED_PRECONDITION)) throw error;
   };
   const removed =
     serviceRouting(spec) &&
-    (await connection.call(IngressService.removeRoutedService, { serviceId }).catch(ifOtherLeader));
+    (await connection.call(IngressService.removeRoutedService, { serviceId }).catch(ifDockerLeads));
   if (!removed) await connection.call(ControlService.removeService, { serviceId });
 }
 

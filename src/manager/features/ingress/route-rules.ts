@@ -18,7 +18,6 @@ import { passwordFileProblem } from "../../../model/ingress/password-file.js";
 import { STACK_LABEL } from "../../../model/labels/stack-labels.js";
 import { algorithmOf } from "../../../model/network/load-balancing.js";
 import { allowedIn, rehearsalRefusal } from "../../../model/rehearsal.js";
-import { PHRASE } from "../../../model/status/sentences.js";
 import { nameKey, type StoreReader } from "../../../store/tables.js";
 import { rehearsalId } from "../../state-restore.js";
 import { POLICIES } from "./policy-records.js";
@@ -64,7 +63,7 @@ class Closed extends Error {
 }
 
 function lacking(text: string, command: string): Closed {
-  const closedBecause = `${text}: ${PHRASE.createWith} "${command}"`;
+  const closedBecause = `${text}: create it with "${command}"`;
   return new Closed(closedBecause, false, { closedBecause, text, command });
 }
 
