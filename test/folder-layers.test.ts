@@ -171,7 +171,6 @@ const FEATURES: readonly Folder[] = [
     "attachable default-encryption host-gateway ipv6-egress internal-dns lan-networks load-balancing native-ipv6 publish-addresses shared-addresses",
   ),
   ...independent("stacks", "migration-holds project-files project-defaults compose-meaning hostnames"),
-  ...independent("stacks", "earlier-clients"),
   ...independent("tasks", "lifecycle-hooks readiness schedules secret-variables sockets system-paths tmpfs-owners"),
   {
     folder: "features/monitoring/local-view",

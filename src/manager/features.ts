@@ -27,7 +27,6 @@ import { PUBLISH_ADDRESSES } from "./features/networks/publish-addresses/feature
 import { SHARED_ADDRESSES } from "./features/networks/shared-addresses/feature.js";
 import { COMPOSE_MEANING } from "./features/stacks/compose-meaning/feature.js";
 import { STACK_DEPLOYMENTS } from "./features/stacks/deployments/feature.js";
-import { EARLIER_CLIENTS } from "./features/stacks/earlier-clients/feature.js";
 import { KEPT_HOSTNAMES } from "./features/stacks/hostnames/feature.js";
 import { MIGRATION_HOLDS } from "./features/stacks/migration-holds/feature.js";
 import { PROJECT_DEFAULTS } from "./features/stacks/project-defaults/feature.js";
@@ -87,7 +86,6 @@ export const FEATURES: Features = combineFeatures([
   STACK_DEPLOYMENTS,
   COMPOSE_MEANING,
   PROJECT_DEFAULTS,
-  EARLIER_CLIENTS,
   KEPT_HOSTNAMES,
   REPLACED_VALUES,
   SOCKETS,

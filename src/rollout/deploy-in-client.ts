@@ -1,7 +1,10 @@
-/** Runs a deployment in the client when the managers are too old for it. Such a deployment ends with the client. */
+/**
+ * Runs a deployment in the client: beside Docker's managers, with a certificate that is limited to single services, or
+ * if the plan is too large to send. Such a deployment ends with the client.
+ */
 import { Deployment, type DeploymentPlan, Deployment_State as State } from "../api/generated/tswarm/v1/deployments.js";
 import { ReleasesService } from "../api/generated/tswarm/v1/releases.js";
-import { changesServices, isOver, isPruning, releaseState, wouldUndo } from "../model/stacks/deployments.js";
+import { changesServices, isOver, releaseState } from "../model/stacks/deployments.js";
 import { type Connection, hasStatus } from "../operations/connection.js";
 import { ClientError } from "../operations/failure.js";
 import { lacksReleases, NO_RELEASES } from "../operations/history/releases.js";
@@ -27,19 +30,6 @@ export async function deployInClient(
   await finishRelease(connection, plan, outcome, watcher);
   if (outcome.failure) await watcher.failed(outcome);
   return isOver(outcome) ? outcome : untilNextState(run, watcher);
-}
-
-/** COMPAT(0.5.0): its leader only interrupts a cancelled deployment, so the client undoes it and returns its end. */
-export async function undoInterrupted(
-  connection: Connection,
-  plan: DeploymentPlan,
-  ended: Deployment,
-  watcher: DeploymentWatcher,
-): Promise<Deployment> {
-  const needsUndo = ended.state === State.INTERRUPTED && !ended.isCancelled && !ended.failure && !isPruning(ended);
-  if (!needsUndo || !watcher.cancellation?.aborted || watcher.signal.aborted || !wouldUndo(plan, ended)) return ended;
-  watcher.tell(`rolling back the stack ${plan.stack}`);
-  return untilNextState(new DeploymentRun(connection, plan, { ...ended, state: State.ROLLING_BACK }, watcher), watcher);
 }
 
 async function untilNextState(

@@ -29,7 +29,7 @@ export async function prepareNewService(
       if (!(error instanceof RpcError)) throw error;
       if (error.code !== Status.UNIMPLEMENTED) throw failure(error.message);
       tell(
-        `the leader runs Docker or an older tswarm, and cannot check in advance that the new service has a node and can pull its image; the old service ${oldService} is stopped without that check`,
+        `the leader runs Docker, and cannot check in advance that the new service has a node and can pull its image; the old service ${oldService} is stopped without that check`,
       );
     }
   }

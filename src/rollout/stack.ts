@@ -1,7 +1,7 @@
 /** A stack as its Compose files describe it, in the cluster's own terms. Names of objects have the stack's prefix already. */
 
 import type { ConfigSpec, NetworkSpec, SecretSpec, ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
-import type { Mount, Platform } from "../api/generated/docker/swarmkit/v1/types.js";
+import type { Platform } from "../api/generated/docker/swarmkit/v1/types.js";
 import type { HookKey } from "../model/hooks/lifecycle-hooks.js";
 import { STACK_IMAGE_LABEL } from "../model/labels/stack-labels.js";
 import type { Meaning } from "../model/stacks/compose-meaning.js";
@@ -102,10 +102,6 @@ export interface StackService {
   readonly rightsKeys?: readonly RightsKey[];
   /** The keys that an existing service may have ignored so far; absent when the file has none of them. */
   readonly newKeys?: readonly NewKey[];
-  /** COMPAT(0.5.0): the overrides that it merged wrongly; absent when the files have none of them. */
-  readonly corrections?: readonly Correction[];
-  /** COMPAT(0.5.0): present if it read the service differently in any other way. */
-  readonly formerReading?: FormerReading;
   /** Set when the service has `build`: whether it has that without `image`, or with it. */
   readonly buildKey?: "alone" | "named";
   /** Present only when the stack was read in order to be built. */
@@ -135,27 +131,6 @@ export interface Build {
   readonly platforms: readonly Platform[];
   /** The additional contexts that are the images of other services. */
   readonly bases: readonly { readonly name: string; readonly service: string }[];
-}
-
-export interface Correction {
-  /** The target of a mount, or "logging". */
-  readonly key: string;
-  /** The file and line of the override. */
-  readonly position: string;
-  /** The mount that 0.5.0 took instead. */
-  readonly former?: Mount;
-}
-
-/** Stands in the label of a service's corrections once it has been deployed by today's rules. */
-export const FORMER_READING = "merge";
-
-export interface FormerReading {
-  /** The specifications that the files give by the rules of 0.5.0 and by today's. */
-  readonly specs: readonly [former: ServiceSpec, corrected: ServiceSpec];
-  /** What differs outside of them: "build", or "secret NAME" and "config NAME" for their content. */
-  readonly others: readonly string[];
-  /** The files and lines that are read differently, also for other services. */
-  readonly positions: string;
 }
 
 export interface NewKey {

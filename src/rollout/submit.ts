@@ -11,7 +11,7 @@ import {
 } from "../api/generated/tswarm/v1/deployments.js";
 import { abortable } from "../async/timeout.js";
 import { OWN_LEVEL } from "../model/nodes/levels.js";
-import { blockerAdvice, blockerText, isHandingOver, isOver, isPruning } from "../model/stacks/deployments.js";
+import { blockerAdvice, blockerText, isOver } from "../model/stacks/deployments.js";
 import { clausesOf, isAdvice } from "../model/text/message-parts.js";
 import { type Connection, hasStatus } from "../operations/connection.js";
 import { ClientError } from "../operations/failure.js";
@@ -46,7 +46,7 @@ export async function submitDeployment(
   try {
     await connection.call(DeploymentsService.submit, request);
   } catch (error) {
-    // A certificate that is limited to single services may not submit a deployment of their stack.
+    // Docker's managers run no deployments, and a certificate that is limited to single services may not submit one.
     if (hasStatus(error, Status.UNIMPLEMENTED) || hasStatus(error, Status.PERMISSION_DENIED)) return undefined;
     // gRPC refuses a message beyond the limit of a connection with this code too.
     if (hasStatus(error, Status.RESOURCE_EXHAUSTED) && error.message.includes("larger than max")) return undefined;
@@ -73,23 +73,18 @@ export async function followDeployment(
     for (const change of changes) if (isNew(`${change.action} ${change.id}`)) watcher.did(change);
   };
   let request = { id, stack: plan.stack, cursor: "", hasSeenFailure: false, interrupts: false };
-  let hasAskedToCancel = false;
   for (;;) {
     const cancels = watcher.cancellation?.aborted;
-    // Without a cursor the answer comes at once, and shows whether the leader can cancel. Its reports come again.
-    const isProbe = cancels && !hasAskedToCancel;
-    const asked = { ...request, cancels, cursor: isProbe ? "" : request.cursor };
-    const answer = await ask(connection, asked, plan.timeoutMs, watcher).catch((error: unknown) => {
+    const answer = await ask(connection, { ...request, cancels }, plan.timeoutMs, watcher).catch((error: unknown) => {
       if (!cancels && watcher.cancellation?.aborted) return undefined;
       throw withLostTrackNote(plan.stack, error);
     });
     if (!answer) continue;
-    hasAskedToCancel = cancels === true;
     const deployment = answer.deployment!;
     const { changes, blocker, failure } = deployment;
     if (blocker && isNew(blockerText(blocker)))
       for (const line of [`waiting for ${blockerText(blocker)}`, ...blockerAdvice(blocker)]) watcher.tell(line);
-    for (const { changes: count, note, warning, services } of isProbe ? [] : answer.reports) {
+    for (const { changes: count, note, warning, services } of answer.reports) {
       show(changes.slice(0, count));
       if (note) watcher.tell(note);
       else if (!warning) watcher.progress(services.map(serviceState));
@@ -99,14 +94,7 @@ export async function followDeployment(
     if (failure && !request.hasSeenFailure) await watcher.failed(deployment);
     if (isOver(deployment)) return deployment;
     watcher.idle?.();
-    // COMPAT(0.5.0): its leader ignores a cancellation, so the deployment is interrupted after any handover.
-    const isIgnored = hasAskedToCancel && !answer.isCancelling && !failure && !isPruning(deployment);
-    request = {
-      ...request,
-      cursor: isProbe ? request.cursor : answer.cursor,
-      hasSeenFailure: failure !== undefined,
-      interrupts: isIgnored && !isHandingOver(plan, deployment),
-    };
+    request = { ...request, cursor: answer.cursor, hasSeenFailure: failure !== undefined };
   }
 }
 

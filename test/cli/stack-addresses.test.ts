@@ -15,8 +15,9 @@ import { timestampOf } from "../../src/api/time.js";
 import { addressLines, privateAddressNote } from "../../src/cli/stack/addresses/lines.js";
 import { planAddresses } from "../../src/cli/stack/addresses/plan.js";
 import { resultsLabel } from "../../src/model/ingress/check-results.js";
-import { ADDRESSES_LABEL, FEATURES, FEATURES_LABEL } from "../../src/model/labels/node-labels.js";
+import { ADDRESSES_LABEL } from "../../src/model/labels/node-labels.js";
 import { CHECK_RESULTS_LABEL } from "../../src/model/labels/task-label.js";
+import { AGENT_LABELS } from "../agent-labels.js";
 import { addressedNode, type NodeAddresses } from "../model/addressed-node.js";
 
 interface Case {
@@ -26,7 +27,7 @@ interface Case {
   readonly ingress?: Parameters<typeof IngressStatus.fromPartial>[0];
   /** One for each task; undefined for a task that is not checked. */
   readonly checks?: readonly (Partial<CheckResult> | undefined)[];
-  readonly features?: string;
+  readonly isDocker?: boolean;
   /** The first one runs the tasks. */
   readonly nodes?: readonly NodeAddresses[];
   /** What a node finds, if it is asked. */
@@ -50,12 +51,14 @@ function linesOf({
   rules,
   ingress,
   checks = [PASSED],
-  features = FEATURES.join(),
+  isDocker,
   nodes: addressed,
   answer,
 }: Case): string {
   const annotations = { name: "web", labels: { "tswarm.http.host": host, "tswarm.http.port": "80", ...labels } };
-  const engine = { labels: { [FEATURES_LABEL]: features, [ADDRESSES_LABEL]: "lo=127.0.0.1" } };
+  const engine = isDocker
+    ? { engineVersion: "28.5.2" }
+    : { labels: { ...AGENT_LABELS, [ADDRESSES_LABEL]: "lo=127.0.0.1" } };
   const nodes = addressed?.map((one, at) => addressedNode(`h${at + 1}`, one)) ?? [
     Node.fromPartial({ id: "n", description: { hostname: "a", engine }, status: { addr: "192.0.2.1" } }),
   ];
@@ -132,7 +135,7 @@ const CASES: Readonly<Record<string, readonly [Case, string]>> = {
     `web answers at ${SHOP}api/up`,
   ],
   "a route without a check": [{ labels: { "tswarm.http.check": "none" } }, PUBLISHED],
-  "an older proxy": [{ features: "" }, PUBLISHED],
+  "a route on Docker's node": [{ isDocker: true }, PUBLISHED],
   "a refused certificate": [
     { ingress: { certificates: [{ host, problem: { text: "why", remedy: "how" } }] } },
     `web has no certificate yet at ${SHOP}: why; how`,
@@ -147,7 +150,7 @@ const CASES: Readonly<Record<string, readonly [Case, string]>> = {
     { ...PORT, labels: { "tswarm.publish-on": "127.0.0.1:81" } },
     "web answers at 127.0.0.1:81 on node a",
   ],
-  "a port of an older node": [{ ...PORT, features: "" }, "web is published at 192.0.2.1:81"],
+  "a port of Docker's node": [{ ...PORT, isDocker: true }, "web is published at 192.0.2.1:81"],
   "a public interface": [{ ...PORT, nodes: [{ links: "eth0=203.0.113.1" }] }, "web answers at 203.0.113.1:81"],
   "another node's public interface": [
     { ...PORT, nodes: [{}, { links: "eth0=203.0.113.2" }] },

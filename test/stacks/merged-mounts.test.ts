@@ -22,26 +22,25 @@ const mountsIn = (request: StackRequest) =>
     ({ source, target, readonly }) => `${source}:${target}${readonly ? ":ro" : ""}`,
   );
 
-const CASES: readonly (readonly [mounts: readonly unknown[], wanted: string, former?: string])[] = [
-  [["./data:/data", "${D:-/mnt/disk}:/data"], "/mnt/disk:/data", "/p/data"],
+const CASES: readonly (readonly [mounts: readonly unknown[], wanted: string])[] = [
+  [["./data:/data", "${D:-/mnt/disk}:/data"], "/mnt/disk:/data"],
   [["${D:-/mnt/disk}:/data", "./data:/data"], "/p/data:/data"],
-  [["./data:/data", "${D:-./data}:/data:ro"], "/p/data:/data:ro", "/p/data"],
-  [["/a:/data", "/b:${T}"], "/b:/data", "/a"],
-  [["/a:/data", { type: "bind", source: "/b", target: "${T}" }], "/b:/data", "/a"],
-  [["${D:-/z}:/data", "${D:-/a}:/data"], "/a:/data", "/z"],
-  [["/a:/data", "${D:-/b}:/data", "/c:$T"], "/c:/data", "/a"],
+  [["./data:/data", "${D:-./data}:/data:ro"], "/p/data:/data:ro"],
+  [["/a:/data", "/b:${T}"], "/b:/data"],
+  [["/a:/data", { type: "bind", source: "/b", target: "${T}" }], "/b:/data"],
+  [["${D:-/z}:/data", "${D:-/a}:/data"], "/a:/data"],
+  [["/a:/data", "${D:-/b}:/data", "/c:$T"], "/c:/data"],
   [["/a:/data/", "/b:/data"], "/b:/data"],
   [["/a:/data", "/b://data/."], "/b://data/."],
 ];
 
-for (const [mounts, wanted, former] of CASES) {
+for (const [mounts, wanted] of CASES) {
   test(`${JSON.stringify(mounts)} gives ${wanted}`, (t) => {
     const files = mounts.map((mount) => fileOf({ volumes: [mount] }));
     const request = requestOf(...files);
     t.deepEqual(mountsIn(request), [wanted]);
     t.deepEqual(mountsIn({ ...request, meaning: "compose" }), [wanted]);
     t.deepEqual(mountsIn(requestOf(mergedFile(request))), [wanted], "stack config");
-    t.is(loadStack(request).services[0]!.corrections?.[0]?.former?.source, former);
     const base = { image: "a", volumes: mounts.slice(0, -1) };
     const extended = { services: { base, db: { extends: "base", volumes: mounts.slice(-1) } } };
     t.deepEqual(mountsIn(requestOf(extended)), [wanted], "extends");

@@ -1,9 +1,8 @@
-/** Tests what happens where files meet, and that a service which 0.5.0 read differently changes only with a flag. */
+/** Tests what happens where files meet. */
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are variables of Compose files
 import test from "ava";
 import { fieldsOf, type ObjectNaming, PARTS } from "../../src/rollout/plan/service-fields.js";
 import type { Stack } from "../../src/rollout/stack.js";
-import { correctionObstacles } from "../../src/stacks/deploy/corrected-overrides.js";
 import { loadFiles, type TestFiles } from "./load-text.js";
 
 const AS_WRITTEN: ObjectNaming = { network: (name) => name, payload: (_, name) => name };
@@ -29,8 +28,6 @@ interface Case {
   readonly files: TestFiles;
   /** The single file that means the same. */
   readonly same: string;
-  /** The single file that 0.5.0 made of them, if that is another, and the field that the refusal names. */
-  readonly former?: readonly [file: string, field: string];
   readonly isOfSwarmToo?: true;
 }
 
@@ -91,7 +88,6 @@ const CASES: Readonly<Record<string, Case>> = {
   "other hosts in two forms": {
     files: { a: first("extra_hosts: ['x:10.0.0.1']"), b: web("extra_hosts: { y: 10.0.0.2 }") },
     same: first("extra_hosts: { x: 10.0.0.1, y: 10.0.0.2 }"),
-    former: [first("extra_hosts: { y: 10.0.0.2 }"), "change hosts"],
     isOfSwarmToo: true,
   },
   "a key without a value": {
@@ -100,29 +96,28 @@ const CASES: Readonly<Record<string, Case>> = {
       b: web("user: , command: , environment: { A: }"),
     },
     same: first("user: app, environment: [A]"),
-    former: [first("environment: [A]"), "change user, because tswarm 0.5.0 read b:1 differently"],
     isOfSwarmToo: true,
   },
   "a driver over logging options": {
     files: { a: first("logging: { options: { tag: t } }"), b: web("logging: { driver: local }") },
     same: first("logging: { driver: local, options: { tag: t } }"),
-    former: [first("logging: { driver: local }"), "change log driver options tag"],
     isOfSwarmToo: true,
   },
   "a second document": {
     files: { a: `${first("")}\n---\n${web("volumes: ['/srv:/data']")}` },
     same: first("volumes: ['/srv:/data']"),
-    former: [first(""), "change mount /data"],
+  },
+  "a second document with another volume": {
+    files: { a: `volumes: { x: , y: }\n${first("volumes: ['x:/data']")}\n---\n${web("volumes: ['y:/data']")}` },
+    same: `volumes: { y: }\n${first("volumes: ['y:/data']")}`,
   },
   "an env_file that is listed again": {
     files: { a: first("env_file: [a.env, b.env]"), b: web("env_file: a.env") },
     same: first("environment: [A=b]"),
-    former: [first("environment: [A=a]"), "change env A"],
   },
   "a tag in the base of a service": {
     files: { a: first("user: app"), b: web("extends: { file: c, service: web }"), c: web("user: !reset null") },
     same: first("user: app"),
-    former: [first(""), "change user"],
   },
   "a base with the variables of an included project": {
     files: {
@@ -132,44 +127,21 @@ const CASES: Readonly<Record<string, Case>> = {
       e: first("user: '${U:-none}'"),
     },
     same: first("user: sub"),
-    former: [first("user: none"), "change user"],
   },
   "a build without a context in another folder": {
     files: { a: web("extends: { file: sub/c, service: web }"), "sub/c": first("build: { target: t }") },
     same: first("build: { target: t }"),
-    former: [first("build: { context: sub, target: t }"), "change build"],
   },
 };
 
-for (const [title, { files, same, former, isOfSwarmToo }] of Object.entries(CASES)) {
+for (const [title, { files, same, isOfSwarmToo }] of Object.entries(CASES)) {
   test(title, (t) => {
     for (const meaning of isOfSwarmToo ? (["compose", "swarm"] as const) : (["compose"] as const)) {
       const stack = load(files, meaning);
       t.deepEqual(contentOf(stack), contentOf(load({ a: same }, meaning)), meaning);
-      const obstacles = correctionObstacles(stack, load({ a: former?.[0] ?? same }, meaning).services, new Set());
-      t.deepEqual(
-        obstacles.map((text) => text.includes(`would ${former?.[1]}`)),
-        former ? [true] : [],
-        obstacles.join(),
-      );
-      t.deepEqual(correctionObstacles(stack, stack.services, new Set()), [], "once it is deployed");
-      t.deepEqual(correctionObstacles(stack, [], new Set()), [], "as a new service");
     }
   });
 }
-
-test("a new override that adds hosts needs no flag", (t) => {
-  const a = first("extra_hosts: ['x:10.0.0.1']");
-  const stack = load({ a, b: web("extra_hosts: { y: 10.0.0.2 }") });
-  t.deepEqual(correctionObstacles(stack, load({ a }).services, new Set()), []);
-});
-
-test("after down, a second document does not switch a service away from its data unasked", (t) => {
-  const stack = load({
-    a: `volumes: { x: , y: }\n${first("volumes: ['x:/data']")}\n---\n${web("volumes: ['y:/data']")}`,
-  });
-  t.regex(correctionObstacles(stack, [], new Set(["shop_x"])).join(), /would no longer use volume shop_x/);
-});
 
 test("only a service of another file makes an optional dependency required by its silence", (t) => {
   const a = first("depends_on: { db: { condition: service_healthy, required: false } } }, db: { image: a");

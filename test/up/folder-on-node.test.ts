@@ -268,10 +268,6 @@ asRoot("files from a node keep their owners, from whichever checkout they are se
   }
   chownSync(join(node, "conf/htpasswd"), 0, 82);
   t.is(ownersIn(plan(node, PRIVATE, { ...ON_NODE, ...running(first) }))[1], "htpasswd 0:82 640");
-  t.regex(
-    plan(node, PRIVATE, { ...ON_NODE, olderNodes: ["old"] }).stack.warnings.join(),
-    /old runs a tswarm that is too old.*conf\/htpasswd/,
-  );
 });
 
 asRoot("a file that is both mounted and a secret gets one line about its owners", (t) => {

@@ -6,6 +6,7 @@ import { hostConfigMounts } from "../../src/agent/runtime/docker/container-mount
 import { MAX_PROJECT_BYTES } from "../../src/model/stacks/project-files-archive.js";
 import { mountsOf } from "../../src/model/workload.js";
 import { obsoleteObjects } from "../../src/rollout/clean-up.js";
+import { withContainer } from "../../src/stacks/compose/meaning/changes.js";
 import { openCheckout } from "../../src/stacks/project/checkout.js";
 import type { PathDecision } from "../../src/stacks/project/paths-record.js";
 import type { FolderPlan } from "../../src/stacks/project/plan.js";
@@ -242,11 +243,11 @@ test("a mistyped read-only path gets a warning", (t) => {
   t.deepEqual(warnings, ["./site.cnf does not exist, so service web gets an empty folder"]);
 });
 
-test("the engine chooses how the host's root propagates, also on a node of 0.5.0", (t) => {
+test("the engine chooses how the host's root propagates, and a mount that was deployed without options stays so", (t) => {
   const directory = checkoutWith(t);
   const mounts = { a: ["/:/rootfs:ro", "/:/host:ro,rslave", "/var/lib/docker/:/docker:ro"] };
   const optionsOf = ({ stack }: FolderPlan) => mountsOf(stack.services[0]!.spec).filter((one) => one.bindOptions);
-  const [current, older] = [plan(directory, mounts), plan(directory, mounts, { olderNodes: ["host1"] })];
+  const current = plan(directory, mounts);
   t.like(
     hostConfigMounts(
       [],
@@ -256,15 +257,16 @@ test("the engine chooses how the host's root propagates, also on a node of 0.5.0
       Binds: ["/var/lib/docker/:/docker:ro", "/:/host:ro,rslave", "/:/rootfs:ro"],
     },
   );
-  t.deepEqual(
-    optionsOf(older).map(({ target }) => target),
-    ["/host"],
+  const services = current.stack.services.map((one) =>
+    withContainer(one, {
+      mounts: mountsOf(one.spec).map((mount) =>
+        mount.target === "/host" ? mount : { ...mount, bindOptions: undefined },
+      ),
+    }),
   );
-  t.deepEqual(plan(directory, mounts, running(older)).stack.services, older.stack.services);
-  t.deepEqual(
-    plan(directory, mounts, { ...running(current), olderNodes: ["host1"] }).stack.services,
-    current.stack.services,
-  );
+  const bare = { ...current, stack: { ...current.stack, services } };
+  for (const deployed of [bare, current])
+    t.deepEqual(plan(directory, mounts, running(deployed)).stack.services, deployed.stack.services);
 });
 
 test("git is asked once for a folder, also outside of a repository", (t) => {

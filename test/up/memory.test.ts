@@ -8,6 +8,7 @@ import { systemClock } from "../../src/async/clock.js";
 import { openConnection } from "../../src/client/open-connection.js";
 import { PINS } from "../../src/manager/features/storage/volumes/records.js";
 import { isOnNode } from "../../src/manager/task-rules/task-life.js";
+import { specChanges } from "../../src/model/history/spec-changes.js";
 import { EXISTING_VOLUMES_LABEL } from "../../src/model/labels/task-label.js";
 import { OVERRIDES_LABEL } from "../../src/model/stacks/compose-meaning.js";
 import { PATHS_LABEL, REPLICA_VOLUMES_LABEL } from "../../src/model/stacks/project-volumes.js";
@@ -185,47 +186,55 @@ for (const maker of ["this release", "0.5.0"]) {
   });
 }
 
-test("up switches a running service to the mount of an override only with a flag, and only once", async (t) => {
-  const { up, down, use, override, service } = await start(t, { volumes: ["./data:/data"] });
-  await up("");
-  await use(DATA);
-  const files = `-f ${override({ volumes: ["${DIR:-other}:/data"] })}`;
-  t.regex(
-    oneLine(await up(files, 1)),
-    /shop_db would switch from volume shop_dir--data to volume shop_other at \/data; tswarm 0.5.0 ignored the mount in \S+override.yaml:1 .*; to keep using the present data, remove that mount from the file; .* add --accept-overrides/,
-  );
-  t.regex(await up(`${files} --strict`, 0, { DIR: "./data" }), /nothing to change/);
-  await down();
-  t.regex(await up(files, 1, { DIR: "other" }), /shop_db would switch from volume shop_dir--data to \S+ \S+ at \/data/);
-  await up(`${files} --accept-overrides`, 0, { DIR: "other" });
-  t.is(mountsOf(service().spec)[0]!.source, "shop_other");
-  await up(files, 0, { DIR: "data" });
-  t.is(mountsOf(service().spec)[0]!.source, "shop_data");
-});
+for (const isDown of [false, true]) {
+  for (const [source, volume] of [
+    ["./data", DATA],
+    ["data", "shop_data"],
+  ] as const) {
+    test(`up names the data in ${source} that an override leaves behind${isDown ? " after down" : ""}`, async (t) => {
+      const { up, down, use, override, service } = await start(t, { volumes: [`${source}:/data`] });
+      await up("");
+      await use(volume);
+      if (isDown) await down();
+      const output = oneLine(await up(`-f ${override({ volumes: ["${DIR:-other}:/data"] })}`));
+      t.regex(output, new RegExp(`stays in ${volume}|volume ${volume}\\b.*data.* stays on`));
+      t.is(mountsOf(service().spec)[0]!.source, "shop_other");
+    });
+  }
+}
 
-test("stack deploy applies the :ro and the logging that 0.5.0 lost only with a flag", async (t) => {
-  const logging = { driver: "local", options: { "max-size": "1m" } };
-  const { cluster, deploy, run, folder, override, service } = await start(t, { volumes: ["data:/data"], logging });
-  await deploy("");
-  const files = `-c ${override({ volumes: ["${DIR:-data}:/data:ro"], logging: { driver: "${LOG:-local}" } })}`;
-  const refusal =
-    /the mount of volume shop_data at \/data in service shop_db would become read-only; .*; to apply the mount, add /;
-  t.regex(oneLine(await deploy(files, 1)), refusal);
-  t.regex(oneLine(await run(`stack diff --resolve-image never -c ${folder}/compose.yaml ${files}`)), refusal);
-  await cluster.updateService(service().id, (spec) => ({
-    ...spec,
-    task: { ...spec.task!, logDriver: { name: "local", options: {} } },
-  }));
-  t.regex(
-    await deploy(files, 1),
-    /would get new logging options \(max-size\).* tswarm 0.5.0 used only those of the last file.* \S+override.yaml:1, write "logging: !override"/s,
-  );
-  await deploy(`${files} --accept-overrides`);
+for (const [keys, before, after] of [
+  [{ volumes: ["/srv/a:/data"] }, "/srv/a", "/srv/b"],
+  [{ volumes: ["data:/data"], deploy: { mode: "global" } }, "volume shop_data", "/srv/b"],
+] as const) {
+  test(`stack deploy names the data in ${before} that an override leaves behind`, async (t) => {
+    const { deploy, run, folder, override } = await start(t, keys);
+    await deploy("");
+    const files = `-c ${override({ volumes: [`\${DIR:-${after}}:/data`] })}`;
+    const warning = new RegExp(`shop_db switches from ${before} to ${after} at /data; .* data stays in ${before}`);
+    t.regex(oneLine(await run(`stack diff --resolve-image never -c ${folder}/compose.yaml ${files}`)), warning);
+    t.regex(oneLine(await deploy(`${files} --accept-overrides`)), warning);
+    t.notRegex(await deploy(files), /switches/);
+  });
+}
+
+test("the label of overrides that a service of 0.7.0 has is no change, and goes with the next update", async (t) => {
+  const { cluster, up, override, service } = await start(t, { volumes: ["data:/data"] });
+  const keys = { volumes: ["${DIR:-other}:/data"] };
+  const files = `-f ${override(keys)}`;
+  await up(files);
+  await cluster.updateService(service().id, (spec) => {
+    const labels = { ...spec.annotations!.labels, [OVERRIDES_LABEL]: '["/data"]' };
+    return { ...spec, annotations: { ...spec.annotations!, labels } };
+  });
+  const stored = service();
+  t.regex(await up(`${files} --strict --accept-overrides`), /nothing to change/);
+  t.deepEqual(service().specVersion, stored.specVersion);
+  override({ ...keys, deploy: { labels: { team: "a" } } });
+  t.notRegex(await up(`${files} --dry-run`), /overrides/);
+  await up(files);
   const { spec } = service();
-  t.deepEqual(
-    [mountsOf(spec)[0]!.readonly, spec!.task!.logDriver],
-    [true, { name: "local", options: logging.options }],
-  );
-  t.is(spec!.annotations!.labels[OVERRIDES_LABEL], '["logging","/data"]');
-  t.regex(await deploy(files), /up to date/);
+  t.is(spec!.annotations!.labels[OVERRIDES_LABEL], undefined);
+  t.deepEqual(spec!.task, stored.spec!.task);
+  t.notRegex(JSON.stringify(specChanges(stored.spec!, spec!, (id) => id)), /overrides/);
 });

@@ -21,6 +21,7 @@ import {
 import { conflictNoteOf, engineWarningOf } from "../../src/model/status/task-facts.js";
 import { writeReport } from "../../src/model/status/task-report.js";
 import { containerOf } from "../../src/model/workload.js";
+import { AGENT_LABELS } from "../agent-labels.js";
 import { refusedAs } from "../manager/control/refused-as.js";
 import { outcomeOf, placeAll, ready, stateOf, tasks } from "../manager/scheduler/sample-cluster.js";
 import { TestCluster } from "../manager/test-cluster.js";
@@ -60,12 +61,9 @@ test("a manager refuses files of a project that no node could provide", async (t
   t.deepEqual(projectMounts(containerOf(stepTask(service, { command: ["x"] }))), [TREE]);
 });
 
-test("a task with files of a project avoids older agents and Docker's nodes", (t) => {
-  const agent = (features: string) => ({
-    description: { engine: { labels: { "tswarm.load-balancer": "nftables", "tswarm.features": features } } },
-  });
+test("a task with files of a project avoids Docker's nodes", (t) => {
   const docker = ready("docker", { description: { engine: { engineVersion: "28.5.2" } } });
-  const nodes = [ready("new", agent("project-files")), ready("old", agent("secret-env")), docker];
+  const nodes = [ready("new", { description: { engine: { labels: AGENT_LABELS } } }), docker];
   t.deepEqual(outcomeOf(placeAll(stateOf(nodes, []), tasks(3, TASK), {})).counts, { new: 3 });
 });
 

@@ -23,7 +23,7 @@ function takenOver(directory: string, mounts: Mounts, given: Given): FolderPlan 
 
 const CASES: readonly (readonly [title: string, Mounts, Given, expected: readonly string[]])[] = [
   ["a writable file is pinned", DB, PINNABLE, ["a:/db /srv/db pinned"]],
-  ["a file of an older node keeps its constraint", DB, {}, ["a:/db /srv/db", "node.id==n1"]],
+  ["a file that its node cannot pin keeps its constraint", DB, {}, ["a:/db /srv/db", "node.id==n1"]],
   [
     "a reader shares the pin",
     { ...DB, b: ["./db:/in:ro"] },

@@ -3,7 +3,7 @@ import { Network, Node, Service } from "../../src/api/generated/docker/swarmkit/
 import { NodeRole } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { BridgeNetwork, ProjectContainer } from "../../src/api/generated/tswarm/v1/compose_projects.js";
 import { VolumePin } from "../../src/api/generated/tswarm/v1/volume_pins.js";
-import { FEATURES_LABEL, ROUTES_LABEL } from "../../src/model/labels/node-labels.js";
+import { ROUTES_LABEL } from "../../src/model/labels/node-labels.js";
 import { containerOf } from "../../src/model/workload.js";
 import type { Stack } from "../../src/rollout/stack.js";
 import { loadStack } from "../../src/stacks/compose/load.js";
@@ -17,6 +17,7 @@ import {
   type TakeoverFacts,
 } from "../../src/stacks/takeover/plan.js";
 import { afterTakeover } from "../../src/stacks/takeover/services.js";
+import { AGENT_LABELS } from "../agent-labels.js";
 import { EMPTY } from "../stacks/deploy/shop.js";
 
 type Container = Partial<ProjectContainer>;
@@ -162,9 +163,13 @@ for (const [title, file, imageNames, constraints] of [
   });
 }
 
-test("a takeover records host names, also of a node that tells none", (t) => {
+test("a takeover records host names", (t) => {
   const stack = stackOf(PLAIN, "side: { image: a, network_mode: 'service:db' }, web: { image: a }");
-  const containers = [{ id: "0123456789abcdef" }, { service: "side" }, { service: "web", hostname: "own" }];
+  const containers = [
+    { hostname: "0123456789ab" },
+    { service: "side", hostname: "0123456789ab" },
+    { service: "web", hostname: "own" },
+  ];
   t.deepEqual(planOf(stack, [on("a", ...containers)])!.record.hostnames, [
     { service: "shop_db", hostname: "0123456789ab" },
     { service: "shop_side", hostname: "0123456789ab" },
@@ -172,18 +177,20 @@ test("a takeover records host names, also of a node that tells none", (t) => {
   ]);
 });
 
-for (const [title, db, features, count] of [
-  ["an older manager", "volumes: [data:/data]", "compose-meaning", 1],
-  ["a present manager", "volumes: [data:/data]", "kept-hostnames", 0],
-  ["an older manager and a name in the file", "volumes: [data:/data], hostname: db", "", 0],
-  ["an older manager and nothing to write", "volumes: [data:/data:ro, /run/a.sock:/a.sock]", "", 0],
+const DOCKER = { engineVersion: "28.5.2" };
+
+for (const [title, db, engine, count] of [
+  ["Docker's manager", "volumes: [data:/data]", DOCKER, 1],
+  ["tswarm's manager", "volumes: [data:/data]", { labels: AGENT_LABELS }, 0],
+  ["Docker's manager and a name in the file", "volumes: [data:/data], hostname: db", DOCKER, 0],
+  ["Docker's manager and nothing to write", "volumes: [data:/data:ro, /run/a.sock:/a.sock]", DOCKER, 0],
 ] as const) {
   test(`the host names that a takeover would lose, with ${title}`, (t) => {
     const plan = planOf(stackOf(`${PLAIN}, ${db}`), [on("a", { hostname: "old" })])!;
-    const description = { hostname: "m", engine: { labels: { [FEATURES_LABEL]: features } } };
+    const description = { hostname: "m", engine };
     const lost = lostHostnames(plan, plan.stack, [Node.fromPartial({ role: NodeRole.MANAGER, description })]);
     t.is(lost.length, count);
-    for (const text of lost) t.regex(text, /manager m is too old.*"hostname: old"/);
+    for (const text of lost) t.regex(text, /manager m runs Docker.*"hostname: old"/);
   });
 }
 

@@ -58,7 +58,7 @@ export function recordReplaced(folder: SafeFolder, records: string, request: InP
 function lastDeployed(folder: SafeFolder, records: string, place: InPlacePath): Deployed | undefined {
   const own = jsonOf(readIfExists(recordPath(records, place)) ?? "") as Deployed | undefined;
   if (Array.isArray(own?.files)) return own;
-  // COMPAT(0.5.0): it recorded the files in the directory itself.
+  // A record of 0.5.0 is in the directory itself.
   const earlier = [...readRecord(folder).files].flatMap(([path, { digest }]) =>
     isBelow(path, place.subpath) ? { path: relativeTo(place.subpath, path), digest } : [],
   );

@@ -102,7 +102,7 @@ function follow(
   const conflicts = [...plan.conflicts];
   const isUntouched = (path: string): boolean => [undefined, earlier.get(path)?.digest].includes(folder.digest(path));
   if (removals.length + writes.length > 0) {
-    // COMPAT(0.5.0): its records do not tell what it has written from what it has found.
+    // A record of 0.5.0 does not tell what the agent has written from what it has found.
     const isDoubtful = (path: string): boolean =>
       earlier.get(path)?.isOwn === undefined && folder.stats(path)?.isDirectory() === false;
     keepCopies(folder, [...new Set([...removals, ...writes])].filter(isDoubtful));

@@ -7,14 +7,12 @@ import { ClientError, unlessFailed } from "../../operations/failure.js";
 import { checkLevel, raiseLevel } from "../../operations/levels.js";
 import { watchLists } from "../../operations/warnings/unconfirmed-lists.js";
 import { addressWarnings } from "../../rollout/checks/check-changes.js";
-import { Refusal } from "../../rollout/checks/refusal.js";
 import { remove } from "../../rollout/clean-up.js";
 import { type DeploymentSettings, deploymentOfFiles } from "../../rollout/plan/deployment-plan.js";
 import type { StackPlan } from "../../rollout/plan/plan.js";
 import { ambiguityLines } from "../../stacks/deploy/ambiguous-names.js";
-import { OVERRIDES_FLAG, readCorrections } from "../../stacks/deploy/corrected-overrides.js";
 import { createObjects } from "../../stacks/deploy/create-objects.js";
-import { leftByUndo } from "../../stacks/deploy/data-left-behind.js";
+import { leftByUndo, switchedMounts } from "../../stacks/deploy/data-left-behind.js";
 import { type NewRight, newRights, rightsTexts } from "../../stacks/deploy/new-rights.js";
 import { addBudgetFlag } from "../budget-flag.js";
 import type { CommandDefinition } from "../command-maker.js";
@@ -41,8 +39,6 @@ const deployStack: Action = async (given) => {
   const run = await beginDeployment(given);
   const stack = await readStack(run.invocation);
   const connection = await given.connect();
-  const corrections = given.flags.acceptOverrides ? [] : await readCorrections(connection, stack);
-  if (corrections.length > 0) throw new Refusal(corrections);
   return deployLoaded(run, connection, stack, { builds: given.flags.build === true });
 };
 
@@ -135,6 +131,7 @@ export async function deployLoaded(
     checkStrict("nothing was changed");
     // --strict does not count these: they are guesses, and must not fail a deployment that repairs a service.
     printWarnings(given.terminal, await composeWarnings(connection, stack, plan, live, !settings.detach));
+    printWarnings(given.terminal, switchedMounts(plan));
     printWarnings(given.terminal, await addressWarnings(connection, plan, live, prunes));
     await warnOfDeployment(given, connection, plan);
     printWarnings(given.terminal, await renamedStackWarnings(connection, plan, live));
@@ -218,12 +215,12 @@ export function addDeploymentFlags(command: Command): void {
     .option("--keep-images", "Copy the images from their registries into the cluster, so that nodes need no login")
     .option("--strict", "Treat warnings as errors; a warning before the rollout prevents all changes")
     .option("--rollback-on-failure", "Roll back the whole stack if the release fails")
-    .option(OVERRIDES_FLAG, "Apply the settings of override files that version 0.5.0 ignored by mistake")
+    .option("--accept-overrides", "Has no effect; the settings of override files always apply")
     .option(
       "--allow-privileges",
       "Allow the services of an existing stack to gain the keys privileged, devices or gpus, or a less strict security_opt",
     );
-  markAnswers(command, OVERRIDES_FLAG, "--allow-privileges");
+  markAnswers(command, "--accept-overrides", "--allow-privileges");
   addMessageFlag(command);
   addBudgetFlag(command);
 }

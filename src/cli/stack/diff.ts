@@ -4,7 +4,7 @@ import { isArchiveSecret } from "../../model/stacks/project-files.js";
 import type { Connection } from "../../operations/connection.js";
 import { withoutReleased } from "../../rollout/clean-up.js";
 import { changesAnything, type StackPlan } from "../../rollout/plan/plan.js";
-import { readCorrections } from "../../stacks/deploy/corrected-overrides.js";
+import { switchedMounts } from "../../stacks/deploy/data-left-behind.js";
 import { newRights } from "../../stacks/deploy/new-rights.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { ExitCode } from "../failure.js";
@@ -34,9 +34,7 @@ export async function showDifferences(
   const { terminal, settings } = invocation;
   const flags = new FlagReader(invocation.flags);
   const isPruned = flags.isSet("--prune");
-  // `up --dry-run` has refused these already.
-  const corrections = stack.meaning ? [] : await readCorrections(connection, stack);
-  const refusals = corrections.map((text) => `a deployment would be refused: ${text}`);
+  const refusals: string[] = [];
   const planned = await planStack(invocation, connection, stack, undefined, (loaded, objects) => {
     const problem = unsetProblem(loaded, objects);
     if (problem) refusals.push(`a deployment would be refused: ${problem}`);
@@ -49,6 +47,7 @@ export async function showDifferences(
   const guesses = [
     ...lost,
     ...(await composeWarnings(connection, stack, plan, live, false)),
+    ...switchedMounts(plan),
     ...(await renamedStackWarnings(connection, plan, live)),
     ...(await holdWarnings(connection, plan)),
   ];

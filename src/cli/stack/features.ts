@@ -1,4 +1,4 @@
-/** Refuses a deployment or a rollback that needs a feature which the managers lack. */
+/** Refuses a deployment or a rollback that needs a feature which Docker's leader lacks. */
 import type { DeploymentPlan } from "../../api/generated/tswarm/v1/deployments.js";
 import type { SpecWrite } from "../../migrate/check/docker-leader.js";
 import type { Connection } from "../../operations/connection.js";
@@ -9,7 +9,7 @@ import type { Stack } from "../../rollout/stack.js";
 import { shortList } from "../../stacks/compose/warnings.js";
 import { featureRefusals } from "../manager-features.js";
 
-/** COMPAT(0.5.0): its tsctl stored projects without this check, so even an unchanged one is checked. @throws Refusal */
+/** Docker's leader cannot run a project of `tsctl up`, so even an unchanged one is refused. @throws Refusal */
 export function checkStackFeatures(connection: Connection, stack: Stack, live: LiveObjects): Promise<void> {
   return refuse(connection, () =>
     planDeployment(stack, live, new Map()).services.flatMap(({ action, wanted: { spec }, live: present }) => {

@@ -16,7 +16,7 @@ import { withArticle } from "../../model/status/update-wording.js";
 import type { Connection } from "../../operations/connection.js";
 import { unlessFailed } from "../../operations/failure.js";
 import { listServices, listTasks, serviceName } from "../../operations/objects.js";
-import { deployInClient, undoInterrupted } from "../../rollout/deploy-in-client.js";
+import { deployInClient } from "../../rollout/deploy-in-client.js";
 import type { DeploymentSettings } from "../../rollout/plan/deployment-plan.js";
 import { isRolledBack } from "../../rollout/progress/concurrent-changes.js";
 import { type DeploymentWatcher, followDeployment, submitDeployment } from "../../rollout/submit.js";
@@ -112,7 +112,7 @@ export async function carryOut(
   try {
     const id = await submitDeployment(connection, plan, watcher);
     const deployment = await (id
-      ? undoInterrupted(connection, plan, await followDeployment(connection, plan, id, watcher), watcher)
+      ? followDeployment(connection, plan, id, watcher)
       : deployInClient(connection, plan, watcher));
     const { state, failure, undoChanges } = deployment;
     for (const change of undoChanges) display.undid(change as AppliedChange);

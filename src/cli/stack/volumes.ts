@@ -49,7 +49,7 @@ export async function missingExternalVolumes(connection: Connection, stack: Stac
     );
 }
 
-/** Warns if restoring a backup has undone schema migrations. An older leader cannot tell. */
+/** Warns if restoring a backup has undone schema migrations. A leader that runs Docker cannot tell. */
 export async function schemaLossWarnings(connection: Connection, stack: string): Promise<readonly string[]> {
   const answer = await unlessFailed(connection.call(DeploymentsService.listLostMigrations, { stack }));
   return answer?.migrations.length ? [lostMigrationsText(answer.migrations)] : [];

@@ -31,7 +31,7 @@ export async function withAttachableNetworks(
     return stack;
   }
   printWarnings(terminal, [
-    `containers that ${holder} starts cannot join ${names}; a manager runs an older tswarm, which cannot make a network attachable; after you have upgraded all managers, run "tsctl up"`,
+    `containers that ${holder} starts cannot join ${names}; the leader runs Docker, which cannot make a network attachable; once the managers run tswarm, run "tsctl up"`,
   ]);
   return planAttachable(given, live, false).stack;
 }

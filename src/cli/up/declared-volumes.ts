@@ -20,10 +20,10 @@ import { checkPull, specToPull } from "./find-images.js";
 const PULL_LIMIT_MS = 600_000;
 
 /**
- * "unpulled": no node has the image. "older": the nodes that have it cannot tell. "no-engine": no engine that could run
- * the service has answered, which the deployment reports.
+ * "unpulled": no node has the image. "unasked": the leader runs Docker, or the client may not ask. "no-engine": no
+ * engine that could run the service has answered, which the deployment reports.
  */
-export type Unknown = "unpulled" | "older" | "no-engine";
+export type Unknown = "unpulled" | "unasked" | "no-engine";
 
 /** It may have a node pull the image, as its task would a moment later. @throws ClientError */
 export async function findDeclaredVolumes(
@@ -40,15 +40,15 @@ export async function findDeclaredVolumes(
   const pinned = { image, platforms: wanted.spec.task!.placement?.platforms ?? [] };
   const askNodes = async (): Promise<readonly string[] | Unknown> => {
     const answer = await checkPull(invocation, connection, use, pinned, true);
-    if (!answer) return "older";
-    return answer.volumes?.paths ?? (answer.heldAs ? "older" : answer.lacking.length > 0 ? "unpulled" : "no-engine");
+    if (!answer) return "unasked";
+    return answer.volumes?.paths ?? (answer.lacking.length > 0 ? "unpulled" : "no-engine");
   };
   const onNodes = await askNodes();
   if (typeof onNodes !== "string" || onNodes === "no-engine") return onNodes;
   // This machine's engine may have another image under a tag, but not under a digest.
   const here = image.includes("@") ? await askHere(invocation, image) : undefined;
   const mayPull = !flags.dryRun && flags.pull !== "never" && labels[PULL_LABEL] !== "never";
-  if (here || onNodes === "older" || !mayPull) return here ?? onNodes;
+  if (here || onNodes === "unasked" || !mayPull) return here ?? onNodes;
 
   if (!flags.quiet) terminal.writeError(`${visible(`${wanted.name}: pulling ${shortReference(image)}`)}\n`);
   const spec = specToPull(use, pinned, pullOptions?.registryAuth || undefined);

@@ -2,7 +2,7 @@
 
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeRole, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { hasFeature, lacksFeature } from "../../model/labels/node-labels.js";
+import { isDockerNode, isTswarmAgent } from "../../model/labels/node-labels.js";
 import { isJob } from "../../model/service-spec.js";
 import { DEFAULTS_KEY, DEFAULTS_LABEL, FIRST_DEFAULTS, NEW_DEFAULTS } from "../../model/stacks/project-defaults.js";
 import { tasksAtOnce } from "../../model/volumes/volume-use.js";
@@ -53,13 +53,13 @@ export async function withDefaults(
   const recorded =
     recordedDefaults(await findPathsConfig(connection, unplaced.name), deployed) ?? (stored && FIRST_DEFAULTS);
   const chosen = unplaced.options?.defaults ?? recorded;
-  const older = chosen ? undefined : await olderManager(connection);
-  if (older) {
+  const other = chosen ? undefined : await managerWithoutTswarm(connection);
+  if (other) {
     printWarnings(terminal, [
-      `the manager ${older} runs an older tswarm, so this project gets the default settings of tswarm ${FIRST_DEFAULTS}; with these settings, a failed deployment is not rolled back; to get the default settings of tswarm ${NEW_DEFAULTS}, upgrade all managers and then add "${DEFAULTS_KEY}: ${NEW_DEFAULTS}" to the Compose file`,
+      `the manager ${other} runs Docker or has not yet reported to the leader, so this project gets the default settings of tswarm ${FIRST_DEFAULTS}; with these settings, a failed deployment is not rolled back; to get the default settings of tswarm ${NEW_DEFAULTS}, wait until all managers run tswarm, and then add "${DEFAULTS_KEY}: ${NEW_DEFAULTS}" to the Compose file`,
     ]);
   }
-  const defaults = chosen ?? (older ? FIRST_DEFAULTS : NEW_DEFAULTS);
+  const defaults = chosen ?? (other ? FIRST_DEFAULTS : NEW_DEFAULTS);
   const isNew = defaults === NEW_DEFAULTS;
   const given = await place(unplaced, isNew);
   // A project of 0.6.0 needs no record while it has services.
@@ -85,14 +85,12 @@ export async function withDefaults(
   return { stack, isNew, show, remember };
 }
 
-/** The leader takes itself for new enough until its node has reported otherwise. */
-async function olderManager(connection: Connection): Promise<string | undefined> {
-  const older = (await listNodes(connection, { roles: [NodeRole.MANAGER] })).find(({ description, managerStatus }) =>
-    managerStatus?.leader
-      ? lacksFeature(description, "project-defaults")
-      : !hasFeature(description, "project-defaults"),
+/** The leader counts as tswarm's until its node has reported otherwise. */
+async function managerWithoutTswarm(connection: Connection): Promise<string | undefined> {
+  const other = (await listNodes(connection, { roles: [NodeRole.MANAGER] })).find(({ description, managerStatus }) =>
+    managerStatus?.leader ? isDockerNode(description) : !isTswarmAgent(description),
   );
-  return older && (nodeName(older) || older.id);
+  return other && (nodeName(other) || other.id);
 }
 
 async function readFacts(connection: Connection, { services }: Stack, isTakenOver: boolean): Promise<OverlapFacts> {

@@ -133,7 +133,7 @@ export function specToPull(
   return withImage({ ...spec, task: { ...spec.task!, placement: task!.placement } }, image, auth);
 }
 
-/** @returns undefined when the leader runs an older version, or the client may not ask @throws ClientError */
+/** @returns undefined when the leader runs Docker, or the client may not ask @throws ClientError */
 export async function checkPull(
   { settings }: Invocation,
   connection: Connection,

@@ -1,4 +1,4 @@
-/** Makes `up` replace the tasks that an older version of tswarm has started without the project's files. */
+/** Makes `up` replace the tasks that Docker, or tswarm 0.4.0 or earlier, has started without the project's files. */
 import { hasProjectFiles, lacksProjectFiles } from "../../model/stacks/project-files.js";
 import { containerOf } from "../../model/workload.js";
 import type { Connection } from "../../operations/connection.js";

@@ -10,7 +10,6 @@ import { withHandovers } from "../../rollout/plan/handover-plan.js";
 import type { LiveObjects } from "../../rollout/plan/live-stack.js";
 import { planDeployment, type StackPlan } from "../../rollout/plan/plan.js";
 import type { Stack } from "../../rollout/stack.js";
-import { OVERRIDES_FLAG, readCorrections } from "../../stacks/deploy/corrected-overrides.js";
 import { newRights, rightsTexts } from "../../stacks/deploy/new-rights.js";
 import { checkConflicts } from "../../stacks/deploy/preconditions.js";
 import { FlagReader } from "../flag-reader.js";
@@ -34,7 +33,6 @@ export async function refuseObstacles(
   const nodes = await listNodes(connection);
   const found = [
     ...(stack.obstacles ?? []),
-    ...(flags.isSet(OVERRIDES_FLAG) ? [] : await readCorrections(connection, stack)),
     ...conflicts,
     ...ofLabels,
     ...privilegeObstacles(plan, nodes),

@@ -59,7 +59,7 @@ function state(task: Task, followsFailure: boolean): Replica["state"] {
 export function healthOf({ task, state }: Replica): "" | "starting" | "healthy" | "unhealthy" {
   if (state !== "running") return "";
   if (readinessOf(task) === "unhealthy") return "unhealthy";
-  // COMPAT(0.6.0): its nodes do not report a check, so only one in the specification is known.
+  // A status from Docker or 0.6.0 does not tell of a check, so only one in the specification is known.
   const [test = "NONE"] = readWorkload(task.spec).settings.healthcheck?.test ?? [];
   if (!readReport(task.status).hasHealthCheck && test === "NONE") return "";
   return stateOf(task) === TaskState.RUNNING ? "healthy" : "starting";

@@ -139,10 +139,7 @@ async function findOnNodes(
   const image = (await check(use.text))?.heldAs || use.text;
   const lacking = (await check(image))?.lacking;
   const subject = `service ${use.service.name}: --pull never`;
-  if (!lacking)
-    obstacles.push(
-      `${subject} needs full access, and managers with a newer tswarm; to upgrade them, run "tsctl upgrade"`,
-    );
+  if (!lacking) obstacles.push(`${subject} needs full access, and a leader that runs tswarm instead of Docker`);
   else if (lacking.length > 0)
     obstacles.push(
       `${subject} cannot work, because ${use.text} is missing on ${shortList(lacking)}; leave the flag out`,

@@ -37,8 +37,8 @@ const FLAG = "--allow-replaced-values";
 /** The first line of a refusal has no more names than these. */
 const MAX_NAMED = 3;
 const UNCHECKED =
-  "cannot check whether your local secrets and variables are outdated, because the leader runs an older tswarm; " +
-  'your values may overwrite newer values that somebody else has deployed; to upgrade the cluster, run "tsctl upgrade"';
+  "cannot check whether your local secrets and variables are outdated, because the leader runs Docker; " +
+  "your values may overwrite newer values that somebody else has deployed";
 
 export interface GuardedStack {
   /** As the files have it. */
@@ -60,7 +60,7 @@ export class ValueGuard {
   readonly #checkout: string;
   /** The variables that differ from the last `up`'s, and whether a service changes with each. */
   #changed: ReadonlyMap<string, boolean> = new Map();
-  /** COMPAT(0.6.0): its leader keeps no history of values. */
+  /** A leader that runs Docker keeps no history of values. */
   #isUnchecked = false;
 
   constructor(given: Invocation, connection: Connection, project: ComposeProject, guarded: GuardedStack) {
@@ -186,7 +186,7 @@ function checkoutId({ directory }: Checkout): string {
   return shortDigest(JSON.stringify([hostname(), directory, inode]));
 }
 
-/** An older leader keeps no history, and a client without full access can change no value. */
+/** A leader that runs Docker keeps no history, and a client without full access can change no value. */
 function ifGuarded<Response>(call: Promise<Response>): Promise<Response | undefined> {
   return unlessStatus(Status.PERMISSION_DENIED, unlessOutdated(call));
 }

@@ -128,7 +128,8 @@ function unknownTexts({ wanted }: ServicePlan, why: Unknown, isDryRun: boolean):
     return [
       `${fact}, because no node has pulled the image yet; this affects only the dry run; a real deployment pulls the image, and keeps the files of such a VOLUME in a named volume`,
     ];
-  const reason = why === "older" ? "the service's nodes run an older tswarm" : "no node has the image";
+  const reason =
+    why === "unasked" ? "the leader runs Docker or your certificate has limited access" : "no node has the image";
   return [
     `${fact}, because ${reason}; any files in such a VOLUME would be lost when a task is replaced; if the service stores data, mount a named volume at each path that holds data`,
   ];

@@ -17,7 +17,7 @@ import { deployCommand, deploymentsOf, rollbackCommand, servicesOfStack, wayBack
 
 /** A deployment that a client carries out itself counts as running for this long. */
 const CLIENT_MS = 10 * 60_000;
-/** For this long an unfinished release is reported if an older client has not recorded what it meant to write. */
+/** For this long an unfinished release is reported if no plan says what its client meant to write. */
 const GUESS_MS = 24 * 3_600_000;
 
 const ENDS: Partial<Record<State, string>> = {

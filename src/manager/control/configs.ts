@@ -8,8 +8,6 @@ export function configMethods(context: ControlContext): Methods {
   const configs = new Payloads(context, {
     kind: "config",
     check: checkConfigSpec,
-    labelsOf: (name, asked, before) =>
-      context.features.all.reduce((labels, feature) => feature.configLabels?.(name, labels, before) ?? labels, asked),
     make: (id, spec) => Config.fromPartial({ id, spec }),
   });
   return controlMethods(

@@ -110,8 +110,6 @@ export interface NewSetting {
   isUsedBy(spec: ServiceSpec): boolean;
 }
 
-export type Labels = Readonly<Record<string, string>>;
-
 export interface ControlFeature<Leader = unknown> extends SpecRules {
   readonly use?: FeatureUse;
   /** The feature's settings that the previous release would ignore. */
@@ -137,8 +135,6 @@ export interface ControlFeature<Leader = unknown> extends SpecRules {
   removeService?(tx: Transaction, service: Service): void;
   checkCluster?(read: StoreReader, spec: ClusterSpec, before: ClusterSpec | undefined, selfId?: string): void;
   checkNetworkRemoval?(read: StoreReader, network: Network): void;
-  /** Returns the labels to store when a client replaces those of a config. */
-  configLabels?(name: string, asked: Labels, before: Labels): Labels;
   /** Checks a secret in the transaction that has created it. */
   checkNewSecret?(read: StoreReader, name: string, nowMs: number): void;
   /** Checks an update of a secret that has data, by which a client makes sure that this data is in effect. */

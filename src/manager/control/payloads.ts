@@ -13,7 +13,7 @@ import { existing, givenSpec } from "../calls/refusals.js";
 import { specDependencies } from "../task-rules/task-references.js";
 import { atVersion, type ControlContext } from "./context.js";
 import { type CommonFilters, fitsPayloadFilters, namedBySpec } from "./filter.js";
-import type { ControlHooks, Labels } from "./hooks.js";
+import type { ControlHooks } from "./hooks.js";
 import { checkId } from "./validation/name.js";
 
 type Spec<K extends "secret" | "config"> = NonNullable<ObjectTypes[K]["spec"]>;
@@ -29,8 +29,6 @@ export interface PayloadKind<K extends "secret" | "config"> {
   readonly checkCreated?: (read: StoreReader, name: string) => void;
   /** Validates an update that has data. @throws StatusError */
   readonly checkResent?: (read: StoreReader, name: string) => void;
-  /** Returns the labels that an update stores, if they may differ from those that it asks for. */
-  readonly labelsOf?: (name: string, asked: Labels, before: Labels) => Labels;
   readonly make: (id: string, spec: Spec<K>) => ObjectTypes[K];
 }
 
@@ -94,9 +92,7 @@ export class Payloads<K extends "secret" | "config"> {
       if (isOther || annotations?.name !== spec.annotations?.name) {
         throw invalidArgument("only updates to Labels are allowed");
       }
-      const { name, labels: present } = spec.annotations!;
-      const labels = annotations?.labels ?? {};
-      const labelled = { ...spec.annotations!, labels: this.#kind.labelsOf?.(name, labels, present) ?? labels };
+      const labelled = { ...spec.annotations!, labels: annotations?.labels ?? {} };
       tx.update(kind, { ...atVersion(before, version), spec: { ...spec, annotations: labelled } });
     }, cause);
     return this.get(id);

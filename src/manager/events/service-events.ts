@@ -82,17 +82,6 @@ export function serviceOpenings(
   });
 }
 
-export function skippedUndo(service: Service): NewEvent {
-  return {
-    ...event(
-      service,
-      "update",
-      " is not rolled back, since migrations are not undone; the changes that it made to the data remain",
-    ),
-    warning: true,
-  };
-}
-
 export function serviceRebalance(service: Service, moves: number): NewEvent {
   return event(service, "rebalance", ` is being rebalanced: ${moves} of its tasks will move`);
 }

@@ -7,7 +7,7 @@ import { stackOf } from "../labels/stack-labels.js";
 export const MEANING_LABEL = "tswarm.stack.meaning";
 /** The names of the variables that had a value when `tsctl up` last changed a service. It is no change by itself. */
 export const VARIABLES_LABEL = "tswarm.stack.variables";
-/** What a service has from overrides that 0.5.0 merged wrongly, as a JSON list. It is no change by itself either. */
+/** Services of 0.6.0 and 0.7.0 may have it. It has no effect, and goes with their next update without being a change. */
 export const OVERRIDES_LABEL = "tswarm.stack.overrides";
 
 export type Meaning = "compose";

@@ -38,7 +38,7 @@ export function engineHostname({ status }: Task): string | undefined {
   return status?.runtimeStatus?.value.containerId.slice(0, 12) || undefined;
 }
 
-/** Returns a task as its node gets it, so that agents of every version apply the name. */
+/** Returns a task as its node gets it, with the name in its specification. */
 export function withKeptHostname(task: Task): Task {
   const hostname = keptHostname(task);
   const container = hostname && containerOf(task.spec);

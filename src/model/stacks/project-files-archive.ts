@@ -34,7 +34,7 @@ export interface ArchivePart {
 /** The message completes "the project's files …", and quotes no content. */
 export class ArchiveError extends Error {}
 
-/** A line of JSON before each piece. Nodes of 0.5.0 read only up to the offset. */
+/** A line of JSON before each piece. An archive of 0.5.0 has no owners. */
 type Header = readonly [
   path: string,
   kind: ProjectFile["kind"],

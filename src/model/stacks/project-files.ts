@@ -12,7 +12,7 @@ import {
   type SecretReference,
   TaskState,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { lacksFeature } from "../labels/node-labels.js";
+import { isDockerNode } from "../labels/node-labels.js";
 import { OUTDATED_LABEL } from "../labels/task-label.js";
 import { readReport } from "../status/task-report.js";
 import { isWanted } from "../task-states.js";
@@ -74,11 +74,11 @@ export function hasProjectFiles(container: Labelled | undefined): boolean {
   return container?.labels[PROJECT_FILES_LABEL] !== undefined;
 }
 
-/** Whether a task runs without its files, because an agent that does not know them has started it. */
+/** Whether a task runs without its files, because Docker, or tswarm 0.4.0 or earlier, has started it. */
 export function lacksProjectFiles(task: Task, node: Node | undefined): boolean {
   if (task.status?.state !== TaskState.RUNNING || !isWanted(task) || !hasProjectFiles(containerOf(task.spec)))
     return false;
-  return readReport(task.status).lacksFiles === true || lacksFeature(node?.description, "project-files");
+  return readReport(task.status).lacksFiles === true || isDockerNode(node?.description);
 }
 
 /** A label that cannot be read has no mounts: see {@link projectFilesProblem}. */

@@ -21,7 +21,7 @@ import { Refusal } from "./refusal.js";
 const MAX_SHOWN = 10;
 
 /**
- * Checks a plan. If the leader runs an older version or the client is read-only, each change is checked as it is made.
+ * Checks a plan. If the client may not ask for that, each change is checked as it is made.
  * @param ignoreOrder whether services are written without waiting for those that they depend on
  * @param isPruned whether the services that are not in the file are removed afterwards
  * @returns the warnings about HTTP routes and addresses
@@ -48,7 +48,7 @@ export async function checkChanges(
 
 /**
  * Asks which networks of the stack are short of addresses after the deployment, also if it changes nothing.
- * @returns no warnings where the leader runs an older version
+ * @returns no warnings if the call fails
  */
 export async function addressWarnings(
   connection: Connection,

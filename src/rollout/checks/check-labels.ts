@@ -1,4 +1,4 @@
-/** Refuses the labels of a stack that were meant to restrict access and would not, which an older leader accepts. */
+/** Refuses the labels of a stack that were meant to restrict access and would not, also for a client that may make no dry run. */
 import { clientRefusals, labelsOfService } from "../../model/labels/label-faults.js";
 import type { LiveObjects } from "../plan/live-stack.js";
 import type { Stack } from "../stack.js";

@@ -8,7 +8,6 @@ import { compareTimes } from "../../api/time.js";
 import { type Named, stackOf } from "../../model/labels/stack-labels.js";
 import { type Connection, hasStatus } from "../../operations/connection.js";
 import { listConfigs, listNetworks, listSecrets, listServices } from "../../operations/objects.js";
-import { isVersionConflict } from "../../operations/retry-on-conflict.js";
 import { Status } from "../../operations/rpc-status.js";
 import type { Stack } from "../stack.js";
 import { versionsOf } from "./payload-versions.js";
@@ -57,9 +56,7 @@ export async function readMigrated(connection: Connection): Promise<(service: Se
     const { extension } = await connection.call(ControlService.getExtension, { extensionId: FIRST_EXTENSION });
     return ({ meta }) => compareTimes(meta?.createdAt, extension?.meta?.createdAt) < 0;
   } catch (error) {
-    // Docker's leaders have this call, and those of older versions of tswarm lack it.
     if (hasStatus(error, Status.NOT_FOUND)) return () => true;
-    if (hasStatus(error, Status.UNIMPLEMENTED)) return () => false;
     throw error;
   }
 }
@@ -68,16 +65,5 @@ export async function readMigrated(connection: Connection): Promise<(service: Se
 async function hasSameData(connection: Connection, secret: Secret, spec: SecretSpec): Promise<boolean> {
   // The data of a secret that a driver provides is not in the cluster.
   if (spec.data.length === 0) return true;
-  try {
-    return (await connection.call(PlannerService.compareSecret, { secretId: secret.id, data: spec.data })).equal;
-  } catch (error) {
-    if (!hasStatus(error, Status.UNIMPLEMENTED)) throw error;
-  }
-  // COMPAT(0.1.0): it checks an update's data before its version. Version 0 never matches, so nothing changes.
-  const annotations = { name: nameOf(secret), labels: {}, indices: [] };
-  const update = { secretId: secret.id, secretVersion: { index: 0 }, spec: { ...spec, annotations } };
-  const error = await connection.call(ControlService.updateSecret, update).catch((failure: unknown) => failure);
-  if (hasStatus(error, Status.INVALID_ARGUMENT)) return false;
-  if (isVersionConflict(error)) return true;
-  throw error;
+  return (await connection.call(PlannerService.compareSecret, { secretId: secret.id, data: spec.data })).equal;
 }

@@ -18,8 +18,8 @@ export interface NetworkDrift {
   readonly option: string;
   readonly inCluster: string;
   readonly inFile: string;
-  /** Set if newer managers could make the change. */
-  readonly needsUpgrade?: true;
+  /** Set if only Docker's leader prevents the change. */
+  readonly needsTswarm?: true;
 }
 
 const NOTHING = "none";

@@ -32,7 +32,7 @@ export function changesBetween(before: ServiceSpec, after: ServiceSpec, naming: 
   const lacksPort = !hasPorts(serviceRouting(before)?.target, serviceRouting(after)?.target);
   const mark = (field: string) =>
     lacksPort && field.startsWith(`label ${HTTP_LABEL_PREFIX}`) && { needsPort: lacksPort };
-  // COMPAT(0.5.0): a service of that version gets Compose's labels only with a change that replaces its tasks anyway.
+  // A service of 0.5.0 lacks Compose's labels, and gets them only with a change that replaces its tasks anyway.
   const labels = containerOf(before.task)?.labels;
   const late = hasComposeMeaning(labels) && !labels?.[SERVICE_LABEL] ? COMPOSE_FIELDS : [];
   return PARTS.flatMap((part) => {

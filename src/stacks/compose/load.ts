@@ -5,7 +5,6 @@ import type { Stack, StackService } from "../../rollout/stack.js";
 import { readBuild, secretsOnlyOfBuilds } from "./build.js";
 import type { StackContext } from "./container.js";
 import type { Field } from "./field.js";
-import { withFormerReading } from "./former-reading.js";
 import { checkKeys, ROOT } from "./keys.js";
 import { checkFixedAddresses } from "./meaning/fixed-addresses.js";
 import { withImageKeys } from "./meaning/images.js";
@@ -29,12 +28,7 @@ export type { StackRequest };
  * @throws StackFileError with one line that says where the error is, and what to write
  */
 export function loadStack(request: StackRequest, notes = new ComposeWarnings()): Stack {
-  return withFormerReading(request, notes, (own, warnings, corrects) =>
-    stackOf(own, readStackFiles(own, warnings, corrects), warnings),
-  );
-}
-
-function stackOf(request: StackRequest, files: StackFiles, notes: ComposeWarnings): Stack {
+  const files = readStackFiles(request, notes);
   const { root, variables, reader } = files;
   for (const [key, field] of root.entries()) {
     const isKnown = ROOT.read.has(key) || ROOT.ignored.has(key) || key.startsWith("x-");

@@ -3,7 +3,7 @@
 import { getOrAdd } from "../../async/get-or-add.js";
 import { compareBytes } from "../../model/text/format.js";
 import { Field, filled } from "./field.js";
-import { entryOf, errorAt, type List, type Mapping, type Node, scalarAt } from "./node.js";
+import { entryOf, type List, type Mapping, type Node, scalarAt } from "./node.js";
 import { LiteralVariables } from "./variables.js";
 
 /**
@@ -18,13 +18,6 @@ interface Rules {
   readonly [key: string]: Rule;
 }
 
-/**
- * COMPAT(0.5.0): is asked wherever that version read a value differently from Compose, and answers whether to read it
- * as Compose does. See former-reading.ts.
- */
-export type Corrects = (node: Node) => boolean;
-
-const ALWAYS: Corrects = () => true;
 const ANY = "*";
 
 const BUILD: Rules = { args: "pairs", labels: "pairs", additional_contexts: "pairs", extra_hosts: "hosts" };
@@ -61,8 +54,8 @@ const ROOT: Rules = {
 };
 
 /** Merges two files. */
-export function mergeFiles(earlier: Mapping, later: Mapping, corrects: Corrects = ALWAYS): Mapping {
-  const merged = mergeMappings(earlier, later, ROOT, corrects);
+export function mergeFiles(earlier: Mapping, later: Mapping): Mapping {
+  const merged = mergeMappings(earlier, later, ROOT);
   const [before, after, services] = [earlier, later, merged].map(({ entries }) => entries.get("services"));
   if (before?.kind !== "mapping" || after?.kind !== "mapping" || services?.kind !== "mapping") return merged;
   const inBoth = [...after.entries.keys()].filter((name) => before.entries.has(name));
@@ -93,14 +86,13 @@ export function mountTarget(mount: Node): string {
 }
 
 /** Merges a service over the one that it extends. */
-export function mergeServices(base: Mapping, service: Mapping, corrects: Corrects = ALWAYS): Mapping {
+export function mergeServices(base: Mapping, service: Mapping): Mapping {
   // The tags of the base are not meant for the files before this one.
-  const plain = withoutTags(base, corrects);
-  return mergeMappings(plain !== base && corrects(base) ? plain : base, service, SERVICE, corrects);
+  return mergeMappings(withoutTags(base), service, SERVICE);
 }
 
 /** Merges a file over the objects that it includes. Its own come first. */
-export function mergeIncluded(included: Mapping, own: Mapping, corrects: Corrects): Mapping {
+export function mergeIncluded(included: Mapping, own: Mapping): Mapping {
   const entries = new Map(own.entries);
   for (const [section, rules] of Object.entries(ROOT)) {
     const [others, mine] = [included.entries.get(section), own.entries.get(section)];
@@ -114,9 +106,8 @@ export function mergeIncluded(included: Mapping, own: Mapping, corrects: Correct
       const node = objects.get(name);
       // A file that is included twice describes the same objects twice.
       if (node?.directive === "reset" || isSame(other, node)) continue;
-      if (node && !corrects(node)) throw errorAt(node, `${section}.${name}`, "0.5.0 refused this");
       // As for Compose, `!override` on a whole object replaces only that of earlier files.
-      const merged = node ? mergeNodes(other, node, (rules as Rules)[ANY], corrects) : other;
+      const merged = node ? mergeNodes(other, node, (rules as Rules)[ANY]) : other;
       objects.set(name, node?.directive ? { ...merged, directive: node.directive } : merged);
     }
     entries.set(section, { ...mine, entries: objects });
@@ -128,7 +119,7 @@ export function mergeIncluded(included: Mapping, own: Mapping, corrects: Correct
  * Removes what has `!reset`, and the tag `!override`, once they have been applied. Returns the node itself if it has
  * neither.
  */
-export function withoutTags<T extends Node>(root: T, corrects: Corrects): T {
+export function withoutTags<T extends Node>(root: T): T {
   // Aliases may repeat a node millions of times.
   const known = new Map<Node, Node>();
   const strip = (node: Node): Node =>
@@ -138,7 +129,7 @@ export function withoutTags<T extends Node>(root: T, corrects: Corrects): T {
     const plain = directive ? rest : node;
     if (node.kind === "scalar") return plain;
     if (node.kind === "list") {
-      const items = itemsOf(node, corrects).map(strip);
+      const items = itemsOf(node).map(strip);
       return node.items.every((item, at) => item === items[at]) ? plain : { ...(plain as List), items };
     }
     const kept = [...node.entries].filter(([, value]) => value.directive !== "reset");
@@ -149,43 +140,41 @@ export function withoutTags<T extends Node>(root: T, corrects: Corrects): T {
   return strip(root) as T;
 }
 
-function mergeMappings(earlier: Mapping, later: Mapping, rules: Rules, corrects: Corrects): Mapping {
+function mergeMappings(earlier: Mapping, later: Mapping, rules: Rules): Mapping {
   const entries = new Map(earlier.entries);
   for (const [key, node] of later.entries) {
     const before = entries.get(key);
     const isNew = before === undefined || before.directive === "reset" || node.directive !== undefined;
     const rule = Object.hasOwn(rules, key) ? rules[key] : rules[ANY];
-    entries.set(key, isNew ? node : mergeNodes(before, node, rule, corrects));
+    entries.set(key, isNew ? node : mergeNodes(before, node, rule));
   }
   return { ...later, entries };
 }
 
-function mergeNodes(earlier: Node, later: Node, rule: Rule | undefined, corrects: Corrects): Node {
+function mergeNodes(earlier: Node, later: Node, rule: Rule | undefined): Node {
   if (rule === "replace" || isNull(earlier)) return later;
   // A key without a value leaves the earlier value as it is.
-  if (isNull(later)) return earlier.kind !== "scalar" || corrects(later) ? earlier : later;
+  if (isNull(later)) return earlier;
   const byKeys = (rules: Rules, separator?: string) =>
-    mergeMappings(byKey(earlier, corrects, separator), byKey(later, corrects, separator), rules, corrects);
+    mergeMappings(byKey(earlier, separator), byKey(later, separator), rules);
   if (rule === "pairs") return byKeys({ [ANY]: "replace" }, "=");
   if (rule === "names") return byKeys({});
-  if (rule === "dependencies") return mergeDependencies(byKey(earlier, corrects), byKey(later, corrects), corrects);
-  if (rule === "logging") return mergeLogging(earlier, later, corrects);
-  if (rule === "hosts" && (earlier.kind !== "list" || later.kind !== "list") && corrects(later)) {
-    return mergeHosts(earlier, later, corrects);
+  if (rule === "dependencies") return mergeDependencies(byKey(earlier), byKey(later));
+  if (rule === "logging") return mergeLogging(earlier, later);
+  if (rule === "hosts" && (earlier.kind !== "list" || later.kind !== "list")) {
+    return mergeHosts(earlier, later);
   }
   if (rule === "subnets" && earlier.kind === "list" && later.kind === "list") {
-    return mergeSubnets(earlier, later, corrects);
+    return mergeSubnets(earlier, later);
   }
   if (rule === BUILD && earlier.kind !== later.kind) {
-    return mergeMappings(asBuild(earlier), asBuild(later), BUILD, corrects);
+    return mergeMappings(asBuild(earlier), asBuild(later), BUILD);
   }
   if (earlier.kind === "mapping" && later.kind === "mapping") {
-    return mergeMappings(earlier, later, typeof rule === "object" ? rule : {}, corrects);
+    return mergeMappings(earlier, later, typeof rule === "object" ? rule : {});
   }
   const isJoined = rule === "append" || (earlier.kind === "list" && later.kind === "list");
-  return isJoined
-    ? { ...later, kind: "list", items: [earlier, later].flatMap((one) => itemsOf(one, corrects)) }
-    : later;
+  return isJoined ? { ...later, kind: "list", items: [earlier, later].flatMap(itemsOf) } : later;
 }
 
 /** Writes `build: PATH` in its long form. */
@@ -194,16 +183,16 @@ function asBuild(node: Node): Mapping {
   return { kind: "mapping", source: node.source, offset: node.offset, entries: new Map([["context", node]]) };
 }
 
-function itemsOf(node: Node, corrects: Corrects): readonly Node[] {
+function itemsOf(node: Node): readonly Node[] {
   if (node.kind !== "list") return [node];
-  return node.items.filter((item) => !(item.directive === "reset" && hasMeaning(item) && corrects(item)));
+  return node.items.filter((item) => !(item.directive === "reset" && hasMeaning(item)));
 }
 
 /** Turns a list into an object. @param separator the text between a key and its value; without it, the entries are names */
-function byKey(node: Node, corrects: Corrects, separator?: string): Mapping {
+function byKey(node: Node, separator?: string): Mapping {
   if (node.kind === "mapping") return node;
   const entries = new Map<string, Node>();
-  for (const item of itemsOf(node, corrects)) {
+  for (const item of itemsOf(node)) {
     const text = new Field(item, "").text();
     const at = separator === undefined ? -1 : text.indexOf(separator);
     // The variables of the whole entry are filled in, since the key may have some.
@@ -215,14 +204,14 @@ function byKey(node: Node, corrects: Corrects, separator?: string): Mapping {
 }
 
 /** A name alone stands for the defaults, so it replaces an earlier condition. */
-function mergeDependencies(earlier: Mapping, later: Mapping, corrects: Corrects): Mapping {
+function mergeDependencies(earlier: Mapping, later: Mapping): Mapping {
   const entries = new Map(later.entries);
   for (const [name, how] of later.entries) {
-    if (!isNull(how) || earlier.entries.get(name)?.kind !== "mapping" || !hasMeaning(how) || !corrects(how)) continue;
+    if (!isNull(how) || earlier.entries.get(name)?.kind !== "mapping" || !hasMeaning(how)) continue;
     const defaults = { condition: scalarAt(how, "service_started"), required: scalarAt(how, "true") };
     entries.set(name, { ...how, kind: "mapping", entries: new Map(Object.entries(defaults)) });
   }
-  return mergeMappings(earlier, { ...later, entries }, {}, corrects);
+  return mergeMappings(earlier, { ...later, entries }, {});
 }
 
 /** Compose fills in `required` for the file that a service extends, so there its absence replaces an earlier value. */
@@ -238,9 +227,9 @@ export function withRequiredDependencies(service: Mapping): Mapping {
 }
 
 /** A host keeps its earlier addresses, whether they are written as a list or as an object. */
-function mergeHosts(earlier: Node, later: Node, corrects: Corrects): List {
+function mergeHosts(earlier: Node, later: Node): List {
   const linesOf = (node: Node): readonly Node[] => {
-    if (node.kind !== "mapping") return itemsOf(node, corrects);
+    if (node.kind !== "mapping") return itemsOf(node);
     return new Field(node, "extra_hosts").entries().flatMap(([host, addresses]) =>
       addresses.list("orOne").map((one) => {
         const raw = one.node.kind === "scalar" ? one.node.raw : undefined;
@@ -257,28 +246,25 @@ function mergeHosts(earlier: Node, later: Node, corrects: Corrects): List {
 }
 
 /** The later subnets replace the earlier ones, and each keeps the settings that it had there. */
-function mergeSubnets(earlier: List, later: List, corrects: Corrects): List {
-  if (!hasMeaning(later) || !corrects(later)) return { ...later, items: [...earlier.items, ...later.items] };
+function mergeSubnets(earlier: List, later: List): List {
+  if (!hasMeaning(later)) return { ...later, items: [...earlier.items, ...later.items] };
   const subnetOf = (node: Node) => filled(entryOf(node, "subnet"));
   const items = later.items.map((item) => {
     const before = earlier.items.find((one) => subnetOf(one) === subnetOf(item));
-    return before ? mergeNodes(before, item, undefined, corrects) : item;
+    return before ? mergeNodes(before, item, undefined) : item;
   });
   return { ...later, items };
 }
 
 /** Options are dropped only if both name a driver, and the two differ. */
-function mergeLogging(earlier: Node, later: Node, corrects: Corrects): Node {
+function mergeLogging(earlier: Node, later: Node): Node {
   const [before, after] = [earlier, later].map((one) => entryOf(one, "driver"));
   const written = (node: Node | undefined) =>
     node?.kind === "scalar" && node.directive !== "reset" ? node.raw : undefined;
-  const looksOther = written(after) !== undefined && written(after) !== written(before);
-  const areNamed = written(before) !== undefined && !after?.directive;
-  if (looksOther && (areNamed ? filled(after) !== filled(before) : !corrects(later))) return later;
+  const areNamed = written(before) !== undefined && written(after) !== undefined && !after?.directive;
+  if (areNamed && written(after) !== written(before) && filled(after) !== filled(before)) return later;
   // For Docker, an option without a value is an empty one.
-  const merged = mergeNodes(earlier, later, hasMeaning(later) ? {} : { options: { [ANY]: "replace" } }, corrects);
-  const isCorrected = (looksOther && areNamed) || (earlier.kind === "mapping" && earlier.isCorrected);
-  return isCorrected && merged.kind === "mapping" ? { ...merged, isCorrected } : merged;
+  return mergeNodes(earlier, later, hasMeaning(later) ? {} : { options: { [ANY]: "replace" } });
 }
 
 /** Whether both are the same place of one file, with the same values of their variables. */
@@ -287,7 +273,7 @@ function isSame(a: Node, b: Node | undefined): boolean {
   if (a.offset !== b?.offset || a.source.name !== b.source.name || a.source.directory !== b.source.directory)
     return false;
   if (a.kind === "scalar") return filled(a) === filled(b);
-  const [ofA, ofB] = [a, b].map((one) => (one.kind === "mapping" ? [...one.entries.values()] : itemsOf(one, ALWAYS)));
+  const [ofA, ofB] = [a, b].map((one) => (one.kind === "mapping" ? [...one.entries.values()] : itemsOf(one)));
   return ofA!.length === ofB!.length && ofA!.every((one, at) => isSame(one, ofB![at]));
 }
 

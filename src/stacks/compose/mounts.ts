@@ -12,12 +12,11 @@ import { IMAGE_VOLUME_DRIVER } from "../../model/labels/spec-labels.js";
 import { readSize } from "../../model/text/amount.js";
 import { isOwnerOption } from "../../model/tmpfs-options.js";
 import { boundDevice, cleanPath, isWithin } from "../../model/volumes/volume-directories.js";
-import { type Correction, SHM_PATH } from "../../rollout/stack.js";
+import { SHM_PATH } from "../../rollout/stack.js";
 import type { Field } from "./field.js";
 import { BIND, checkKeys, MOUNT, TMPFS_OPTIONS, VOLUME, VOLUME_OPTIONS } from "./keys.js";
 import { inMountOrder } from "./merge.js";
 import { externalName, type StackNames } from "./names.js";
-import { positionOf } from "./node.js";
 import { absolutePath } from "./project.js";
 import type { ComposeWarnings } from "./warnings.js";
 
@@ -32,8 +31,6 @@ export interface MountContext {
   readonly externalVolumes?: Set<string>;
   /** Collects `Stack.projectPaths`; absent with Swarm's meaning. */
   readonly projectPaths?: Map<string, string>;
-  /** Collects `StackService.corrections`. */
-  readonly corrections?: Correction[];
   /** The home folder for `~`; undefined when there is none. */
   readonly home: string | undefined;
 }
@@ -91,16 +88,10 @@ function readVolumes(volumes: Field, context: MountContext): Map<string, Mount> 
     return { field, mount, key: cleanPath(mount.target) };
   });
   const last = new Map(all.map((one) => [one.key, one]));
-  const sorted = inMountOrder(volumes.node, all);
-  for (const { field, mount } of last.values()) {
-    // 0.5.0 took the last one after sorting.
-    const former = sorted.findLast((one) => one.mount.target === mount.target)!.mount;
-    if (former !== mount) context.corrections?.push({ key: mount.target, position: positionOf(field.node), former });
-  }
-  return new Map(sorted.map(({ key }) => [key, last.get(key)!.mount]));
+  return new Map(inMountOrder(volumes.node, all).map(({ key }) => [key, last.get(key)!.mount]));
 }
 
-/** Adds a tmpfs for `shm_size`, for which SwarmKit has no field. Docker's nodes and those of older versions mount it too. */
+/** Adds a tmpfs for `shm_size`, for which SwarmKit has no field. Docker's nodes mount it too. */
 export function withSharedMemory(mounts: Mount[], service: Field, name: string, notes: ComposeWarnings): Mount[] {
   const sizeBytes = readSize(service.textOf("shm_size"));
   if (!sizeBytes) return mounts;

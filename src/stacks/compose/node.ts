@@ -40,8 +40,6 @@ export interface List extends Positioned {
 export interface Mapping extends Positioned {
   readonly kind: "mapping";
   readonly entries: ReadonlyMap<string, Node>;
-  /** Set on `logging` if 0.5.0 took a driver with a variable for another one, and dropped the earlier options. */
-  readonly isCorrected?: boolean;
 }
 
 export type Node = Scalar | List | Mapping;

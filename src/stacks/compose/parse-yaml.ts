@@ -65,14 +65,14 @@ export function parseYaml(bytes: Uint8Array, origin: Origin, warn: (line: string
 
 /**
  * Parses the documents of a file that are not empty.
- * @param readsFurther is asked about each document after the first. Docker reads only the first, and Compose all.
+ * @param readsFurther whether documents after the first are read. Docker reads only the first, and Compose all.
  * @throws StackFileError
  */
 export function parseDocuments(
   bytes: Uint8Array,
   origin: Origin,
   warn: (line: string) => void,
-  readsFurther: (start: Node) => boolean = () => false,
+  readsFurther = false,
 ): readonly Node[] {
   if (bytes.length > MAX_FILE_BYTES) throw new StackFileError(`cannot read ${origin.name}: ${TOO_LARGE}`);
   const decoded = decodeText(bytes);
@@ -92,7 +92,7 @@ export function parseDocuments(
     const { contents, range } = document;
     const isEmpty = !contents || (isScalar(contents) && contents.source === "");
     const start = scalarAt({ source, offset: range[0] }, undefined);
-    if (!isFirst && !isEmpty && !readsFurther(start)) {
+    if (!isFirst && !isEmpty && !readsFurther) {
       warn(errorAt(start, "", SECOND_DOCUMENT).message);
       break;
     }

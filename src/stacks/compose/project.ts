@@ -4,14 +4,7 @@ import { getOrAdd } from "../../async/get-or-add.js";
 import { composeOf, isBundle } from "./bundle.js";
 import { readDotenv } from "./env-file.js";
 import { Field, filled } from "./field.js";
-import {
-  type Corrects,
-  mergeFiles,
-  mergeIncluded,
-  mergeServices,
-  withoutTags,
-  withRequiredDependencies,
-} from "./merge.js";
+import { mergeFiles, mergeIncluded, mergeServices, withoutTags, withRequiredDependencies } from "./merge.js";
 import { entryOf, type Mapping, type Node, StackFileError, scalarAt } from "./node.js";
 import { type Origin, parseDocuments } from "./parse-yaml.js";
 import { PROCESS_KEY } from "./process.js";
@@ -58,23 +51,15 @@ export class ProjectReader {
   /** The documents of each file, for each set of variables with which it was read. */
   readonly #parsed = new Map<string, Map<Variables, readonly Mapping[]>>();
   readonly #imagesOnly: boolean;
-  readonly #corrects: Corrects;
   readonly #stored: StoredDotenv | undefined;
   #includes = 0;
 
   /** @param imagesOnly whether to read only the keys that decide the images, and no variables of included projects */
-  constructor(
-    readFile: ReadFile,
-    notes = new ComposeWarnings(),
-    imagesOnly = false,
-    corrects: Corrects = () => true,
-    stored?: StoredDotenv,
-  ) {
+  constructor(readFile: ReadFile, notes = new ComposeWarnings(), imagesOnly = false, stored?: StoredDotenv) {
     this.#stored = stored;
     this.#imagesOnly = imagesOnly;
     this.#readFile = readFile;
     this.#notes = notes;
-    this.#corrects = corrects;
   }
 
   /** Reads and merges the files. @throws StackFileError */
@@ -137,13 +122,13 @@ export class ProjectReader {
   #readProject(files: ProjectFiles, depth: number): Mapping | undefined {
     const merged = this.#merge(this.readEach(files).map((root) => this.#resolve(root, files.variables, depth)));
     if (!merged) return undefined;
-    const root = withoutTags(merged, this.#corrects);
+    const root = withoutTags(merged);
     return mapServices(root, (service) => this.#withContext(this.#withUniqueEnvFiles(service), root, depth > 0));
   }
 
   #merge(documents: readonly Mapping[]): Mapping | undefined {
     if (documents.length === 0) return undefined;
-    return documents.reduce((earlier, later) => mergeFiles(earlier, later, this.#corrects));
+    return documents.reduce((earlier, later) => mergeFiles(earlier, later));
   }
 
   /** Applies `include` and then `extends`, so that a service can extend an included one. */
@@ -162,7 +147,7 @@ export class ProjectReader {
       return path === undefined ? item : `${item.source.directory}:${path}`;
     };
     const items = [...new Map(files.items.map((item) => [keyOf(item), item])).values()];
-    if (items.length === files.items.length || !this.#corrects(files)) return service;
+    if (items.length === files.items.length) return service;
     return withEntry(service, "env_file", { ...files, items });
   }
 
@@ -174,15 +159,13 @@ export class ProjectReader {
     if (build?.kind !== "mapping" || build.entries.has("context")) return service;
     const isElsewhere = build.source.directory !== root.source.directory;
     if (!isIncluded && !isElsewhere) return service;
-    if (!this.#corrects(build)) return service;
     return withEntry(service, "build", withEntry(build, "context", scalarAt(root, ".")));
   }
 
   #parse(name: string, { from, parent = "", directory, variables }: Omit<ProjectFiles, "names">): readonly Mapping[] {
     const path = name === "-" ? name : absolutePath(name, from);
     const readings = getOrAdd(this.#parsed, JSON.stringify([path, directory]), () => new Map());
-    const [first] = readings.values();
-    const known = readings.get(variables) ?? (first?.[0] && !this.#corrects(first[0]) ? first : undefined);
+    const known = readings.get(variables);
     if (known) return known;
     const isBelowParent = parent.includes("/") && !name.startsWith("/");
     const shown = name === "-" ? STANDARD_INPUT : isBelowParent ? posix.join(posix.dirname(parent), name) : name;
@@ -193,7 +176,7 @@ export class ProjectReader {
       throw new StackFileError(`cannot read ${shown}: ${reasonOf(error)}`);
     }
     const origin: Origin = { name: shown, directory, variables };
-    const readsFurther = (start: Node) => variables.meaning !== undefined && this.#corrects(start);
+    const readsFurther = variables.meaning !== undefined;
     const parse = (from: Origin) => parseDocuments(bytes, from, (line) => this.#notes.warn(line), readsFurther);
     const documents = parse(origin).map((root, at) => {
       if (root.kind !== "mapping") throw notCompose(shown);
@@ -216,7 +199,7 @@ export class ProjectReader {
     const directory = given === undefined ? posix.dirname(absolutePath(first, from)) : absolutePath(given, from);
     const variables = this.#imagesOnly ? outer : this.#variablesOf(include, directory, outer);
     const included = this.#readProject({ names: paths, from, parent, directory, variables }, depth + 1);
-    return included ? mergeIncluded(included, own, this.#corrects) : own;
+    return included ? mergeIncluded(included, own) : own;
   }
 
   /** Returns the variables for files that are included: those of the including project take precedence over their own `.env`. */
@@ -247,7 +230,7 @@ export class ProjectReader {
     const whole = this.#extend(base, `services.${name}`, other!, depth + 1);
     const entries = new Map(service.entries);
     entries.delete("extends");
-    return mergeServices(whole, { ...service, entries }, this.#corrects);
+    return mergeServices(whole, { ...service, entries });
   }
 
   /** Reads the file that a service of it is extended from. Its relative paths begin in its own folder. */

@@ -4,7 +4,6 @@ import { posix } from "node:path";
 import type { Meaning } from "../../model/stacks/compose-meaning.js";
 import { readDotenv } from "./env-file.js";
 import { Field } from "./field.js";
-import type { Corrects } from "./merge.js";
 import { StackFileError } from "./node.js";
 import { absolutePath, ProjectReader, type ReadFile } from "./project.js";
 import { Variables, type WhenUnset, type WhenUsed } from "./variables.js";
@@ -51,7 +50,7 @@ export interface StackFiles {
 }
 
 /** Reads and merges the files. @throws StackFileError */
-export function readStackFiles(request: StackRequest, notes: ComposeWarnings, corrects?: Corrects): StackFiles {
+export function readStackFiles(request: StackRequest, notes: ComposeWarnings): StackFiles {
   const { files, directory } = request;
   const [first] = files;
   if (first === undefined) throw new StackFileError("a Compose file is required");
@@ -61,7 +60,7 @@ export function readStackFiles(request: StackRequest, notes: ComposeWarnings, co
     paths: variableFilePaths(request, folder),
     values: request.storedVariables,
   };
-  const reader = new ProjectReader(request.readFile, notes, request.imagesOnly, corrects, stored);
+  const reader = new ProjectReader(request.readFile, notes, request.imagesOnly, stored);
   const variables = readVariables(request, folder, reader, notes);
   const root = new Field(reader.read({ names: files, from: directory, directory: folder, variables }), "");
   return { root, variables, reader };

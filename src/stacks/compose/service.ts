@@ -11,8 +11,7 @@ import { familiarText, imageProblem, parseImage, withDefaultTag } from "../../mo
 import { PLATFORMS_LABEL } from "../../model/labels/spec-labels.js";
 import { NETWORK_OF_LABEL } from "../../model/sidecars.js";
 import { specWarnings } from "../../model/spec-warnings.js";
-import { MEANING_LABEL, OVERRIDES_LABEL } from "../../model/stacks/compose-meaning.js";
-import type { Correction } from "../../rollout/stack.js";
+import { MEANING_LABEL } from "../../model/stacks/compose-meaning.js";
 import { type Dependency, IMAGE_LABEL, type NewKey, type StackService } from "../../rollout/stack.js";
 import { readContainer, type StackContext } from "./container.js";
 import { readMode, readPlacement, readResources, readRestart, readUpdate } from "./deploy.js";
@@ -22,7 +21,6 @@ import { checkKeys, DEPLOY, LOGGING, SERVICE } from "./keys.js";
 import { readHookLabels } from "./lifecycle-hooks.js";
 import type { NetworkMode } from "./networks.js";
 import { readNewKeys } from "./new-keys.js";
-import { positionOf } from "./node.js";
 import { readPorts } from "./ports.js";
 import { readPreStartLabel } from "./pre-start.js";
 import { PROCESS_KEY, readProcess } from "./process.js";
@@ -58,10 +56,7 @@ export function readService(name: string, written: Field, context: StackContext)
   if (deploy) checkKeys(deploy, DEPLOY, notes, name, "deploy.");
   const isProcess = service.get(PROCESS_KEY)?.flag() ?? false;
   const platform = service.get("platform")?.text();
-  const logging = service.get("logging")?.node;
-  const corrections: Correction[] =
-    logging?.kind === "mapping" && logging.isCorrected ? [{ key: "logging", position: positionOf(logging) }] : [];
-  const plain = readContainer(service, name, { ...context, corrections });
+  const plain = readContainer(service, name, context);
   const ofMeaning = context.meaning && { [MEANING_LABEL]: context.meaning };
   const container = { ...plain, labels: { ...plain.labels, ...ofMeaning, ...readHookLabels(service, name, notes) } };
   // A project's Traefik reads the labels of containers, as it does under Compose.
@@ -85,7 +80,6 @@ export function readService(name: string, written: Field, context: StackContext)
   const labels = {
     ...deploy?.get("labels")?.labels(),
     ...ofMeaning,
-    ...(corrections.length > 0 && { [OVERRIDES_LABEL]: JSON.stringify(corrections.map(({ key }) => key)) }),
     ...published.labels,
     ...readPreStartLabel(service, name, notes),
     ...(platform !== undefined && { [PLATFORMS_LABEL]: platform }),
@@ -124,7 +118,6 @@ export function readService(name: string, written: Field, context: StackContext)
     dependsOn,
     ...(rightsKeys.length > 0 && { rightsKeys }),
     ...(newKeys.length > 0 && { newKeys }),
-    ...(corrections.length > 0 && { corrections }),
     ...(image && service.get("build") && { buildKey: service.get("image") ? "named" : "alone" }),
   };
 }

@@ -40,7 +40,7 @@ function databases(inPlace: readonly PathStore[], { checkout }: Pick<FolderLayou
   return inPlace.filter(({ path }) => paths.includes(path));
 }
 
-/** COMPAT(0.5.0): a file that it did not follow has never restarted a task, and still does not. */
+/** A record of 0.5.0 has no list of kept paths. A file that it did not follow must still restart no task. */
 function unfollowed({ uses, stores, checkout, facts, archives }: Omit<FolderLayout, "kept">): string[] {
   return uses.flatMap((use) => {
     const store = storeAt(use.path, stores);

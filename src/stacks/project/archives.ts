@@ -6,7 +6,7 @@ import type { SecretReference } from "../../api/generated/docker/swarmkit/v1/typ
 import { attempt } from "../../async/attempt.js";
 import { partsOf, partTarget } from "../../model/stacks/project-files.js";
 import { ArchiveError, checkLimits, type ProjectFile, packFiles } from "../../model/stacks/project-files-archive.js";
-import { hasRawBytes, shownPath } from "../../model/text/file-names.js";
+import { shownPath } from "../../model/text/file-names.js";
 import { containerOf } from "../../model/workload.js";
 import { STACK_LABEL } from "../../rollout/stack.js";
 import type { CheckoutEntry } from "./checkout.js";
@@ -126,11 +126,6 @@ export class Archives {
     if (!data || kind === "unreadable" || kind === "special") {
       throw new ArchiveError(`include ${shownPath(path) || root.name}, which you have no permission to read`);
     }
-    const [older] = this.#project.facts.utf8OnlyNodes ?? [];
-    if (older && hasRawBytes(path))
-      throw new ArchiveError(
-        `include ${shownPath(path)}, whose name is not UTF-8; for such names, first upgrade node ${older} with "tsctl upgrade"`,
-      );
     // Git leaves this bit to each user's umask. It is dropped, so that all checkouts give the same archive.
     const isOfUmask =
       (mode & (GROUP_WRITES | ALL_WRITE)) === GROUP_WRITES && trackedIn(root.path, checkout)?.(entry.path);

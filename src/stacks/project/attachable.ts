@@ -19,7 +19,7 @@ export interface AttachablePlan {
 
 /**
  * A network whose file does not say `attachable` stays attachable once it is, also when the socket is gone.
- * @param changesExisting false if the managers cannot change a network
+ * @param changesExisting false if the leader runs Docker, which cannot change a network
  */
 export function planAttachable(stack: Stack, live: readonly Network[], changesExisting = true): AttachablePlan {
   const holder = stack.services.find(({ spec }) => mountsSocket(spec))?.name;

@@ -54,7 +54,7 @@ export function planContent(root: NamedPath, layout: FolderLayout): PathContent 
   const place = store.path === root.path ? where + onNodeText(layout.facts, store.nodeId) : `a part of ${store.name}`;
   const stored = { root, store, isFollowed: followedIn(store, layout) };
   if (store.inPlace) {
-    // COMPAT(0.5.0): its archive has no effect any more, but taking it away would replace the tasks.
+    // A service of 0.5.0 may have an archive here. It has no effect, but taking it away would replace the tasks.
     const archives = { follow: layout.archives.deployed("follow", root) };
     const { files, note } = comparedFiles(stored, layout);
     return { archives, files, text: note ? `${place}, ${note}` : place };
@@ -88,7 +88,7 @@ function comparedFiles(
   if (!nodeMayRead(store))
     return { note: "not compared with your files: tswarm is not allowed to read that folder on the node" };
   const files = archives.read(root, () => ownEntries(root.path, layout, isCompared));
-  // COMPAT(0.6.0): it did not compare such a path, so its files would all count as edited, and restart the tasks.
+  // Nodes have no record of such a path, so its files would all count as edited, and restart the tasks.
   const raw = files?.find(({ path }) => hasRawBytes(path));
   if (raw) return { note: `not compared with your files: the name ${shownPath(raw.path)} is not UTF-8` };
   return files ? { files } : { note: "not compared with your files: too large or unreadable" };

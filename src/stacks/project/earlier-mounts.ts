@@ -33,7 +33,7 @@ export function precedentOf(
     if (mount.readonly && recorded.paths.some((one) => one.isOfNode && isWithin(name, one.name)))
       return "stays-on-node";
     if (!bound || recorded.paths.some((one) => one.name === name)) return undefined;
-    // COMPAT(0.5.0): it took the device for a path of the node, where the data still is. A relative one never worked.
+    // A service of 0.5.0 has the device as a path of the node, where the data still is. A relative one never worked.
     const before = [...live.values()].flatMap(mountsOf).find(({ source }) => source === bound.source);
     const hasData = before ? hostPathOf(before)?.startsWith("/") : pins.get(bound.source)?.hasData;
     return hasData ? "stays-volume" : undefined;

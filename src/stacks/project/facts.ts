@@ -44,11 +44,7 @@ export interface PathFacts {
   /** The volumes of recorded paths that no service mounts. Any but a "present" one has lost its data, or its node. */
   readonly unused?: ReadonlyMap<string, "present" | "gone" | PlaceProblem>;
   readonly nodeNames: ReadonlyMap<string, string>;
-  /** COMPAT(0.5.0): the names of its nodes, which ignore the owners of files. */
-  readonly olderNodes?: readonly string[];
-  /** COMPAT(0.6.0): the names of its nodes, which misspell a file name that is not UTF-8. */
-  readonly utf8OnlyNodes?: readonly string[];
-  /** The single files that can be pinned, by the ids of their nodes. There are none while a manager is too old. */
+  /** The single files that can be pinned, by the ids of their nodes. There are none while a manager runs Docker. */
   readonly pinnableFiles?: ReadonlyMap<string, ReadonlySet<string>>;
   /** The answers of the nodes that were asked, by their ids; undefined for a node that gave none. */
   readonly onNodes: ReadonlyMap<string, ReadonlyMap<string, PathState> | undefined>;

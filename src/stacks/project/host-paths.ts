@@ -78,11 +78,11 @@ export function planHostPaths(stack: Stack, facts: PathFacts): { edits: MountEdi
   };
 }
 
-/** COMPAT(0.5.0): its nodes ask for rprivate whenever a mount has options, so a new one of / gets none while they exist. */
-function engineDataEdits(stack: Stack, service: StackService, { live, olderNodes }: PathFacts): MountEdit[] {
+/** A mount of / that was deployed for nodes of 0.5.0 has no options. It stays so, since a change would replace its tasks. */
+function engineDataEdits(stack: Stack, service: StackService, { live }: PathFacts): MountEdit[] {
   return hostBinds(stack, service).flatMap((mount) => {
     const before = mountAt(mountsOf(live.get(nameOf(service))), mount.target);
-    const isBare = before?.source === mount.source ? !before.bindOptions : olderNodes?.length;
+    const isBare = before?.source === mount.source && !before.bindOptions;
     const { createmountpoint: _, ...options } = mount.bindOptions ?? {};
     if (!isBare || !mount.bindOptions || !showsEngineData(mount.source) || Object.values(options).some(Boolean))
       return [];

@@ -7,7 +7,7 @@ import {
   VolumeAccessService,
   type VolumeListResponse,
 } from "../../api/generated/tswarm/v1/volumes.js";
-import { hasFeature, lacksFeature } from "../../model/labels/node-labels.js";
+import { isDockerNode } from "../../model/labels/node-labels.js";
 import { deniesHostAccess } from "../../model/privileges/host-access.js";
 import { volumeName } from "../../model/stacks/project-volumes.js";
 import { cleanPath, directoryVolumeName } from "../../model/volumes/volume-directories.js";
@@ -57,9 +57,7 @@ export async function observeCluster(
   const asked = nodes.filter((node) => !deniesHostAccess(node.description) && pathsOn(node).length > 0);
   const replies = await askEachNode(asked, (node) => lookAt(connection, node.id, [...new Set(pathsOn(node))]));
   const answers = new Map(replies.map((one) => [one.location.nodeId, "answer" in one ? one.answer : undefined]));
-  const pinsFiles = !nodes.some(
-    (one) => one.role === NodeRole.MANAGER && lacksFeature(one.description, "pinned-files"),
-  );
+  const pinsFiles = !nodes.some((one) => one.role === NodeRole.MANAGER && isDockerNode(one.description));
   const known: PathFacts = {
     recorded,
     live,
@@ -67,12 +65,6 @@ export async function observeCluster(
     pins,
     mounted,
     nodeNames: new Map(nodes.map((node) => [node.id, nodeName(node)])),
-    utf8OnlyNodes: nodes
-      .filter(({ description: one }) => hasFeature(one, "project-files") && !hasFeature(one, "raw-file-names"))
-      .map(nodeName),
-    olderNodes: nodes
-      .filter(({ description: one }) => hasFeature(one, "project-files") && !hasFeature(one, "file-owners"))
-      .map(nodeName),
     pinnableFiles: new Map([...answers].map(([id, answer]) => [id, new Set(pinsFiles ? answer?.files : [])])),
     onNodes: new Map([...answers].map(([id, answer]) => [id, answer?.states])),
   };

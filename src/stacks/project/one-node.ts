@@ -13,7 +13,7 @@ import {
   NodeStatus_State as NodeState,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { nodeConstraint } from "../../model/constraint.js";
-import { ENGINE_PROBLEM_LABEL, lacksFeature } from "../../model/labels/node-labels.js";
+import { ENGINE_PROBLEM_LABEL, isDockerNode } from "../../model/labels/node-labels.js";
 import { nodeName } from "../../model/nodes/node-name.js";
 import { serviceNetworks } from "../../model/service-spec.js";
 import { hasComposeMeaning } from "../../model/stacks/compose-meaning.js";
@@ -146,7 +146,7 @@ export function fits(spec: ServiceSpec, node: Node, { copies }: OneNodeFacts): b
 export function takesTasks({ status, spec, description }: Node): boolean {
   const runsContainers = description?.engine?.labels[ENGINE_PROBLEM_LABEL] === undefined;
   const isOpen = status?.state === NodeState.READY && spec?.availability === Availability.ACTIVE;
-  return isOpen && runsContainers && !lacksFeature(description, "compose-meaning");
+  return isOpen && runsContainers && !isDockerNode(description);
 }
 
 /** Returns the node with the highest scores, of which an earlier one outweighs all later ones; then the first name. */

@@ -4,7 +4,6 @@ import { isDeepStrictEqual } from "node:util";
 import type { FileOwner } from "../../api/generated/tswarm/v1/compose_projects.js";
 import { isPrivate, notableOwners, withOwners } from "../../model/stacks/file-owners.js";
 import type { ProjectFile } from "../../model/stacks/project-files-archive.js";
-import { shortList } from "../compose/warnings.js";
 import type { CheckoutEntry } from "./checkout.js";
 import { type FolderOnNode, onNodeText } from "./facts.js";
 import type { PathLine } from "./mount-edits.js";
@@ -61,12 +60,6 @@ export class OwnerPlanner {
     }
     if (unowned.length > MAX_NAMED)
       this.lines.push([sent.name, `the same goes for ${unowned.length - MAX_NAMED} more`]);
-    const older = this.#project.facts.olderNodes ?? [];
-    const owned = hidden.filter(({ owner }) => owner?.uid || owner?.gid).map(nameOf);
-    if (older.length > 0 && owned.length > 0)
-      this.warnings.push(
-        `node ${shortList(older)} runs a tswarm that is too old to keep the owner of ${shortList(owned)}; run "tsctl upgrade"`,
-      );
     return given;
   }
 
@@ -102,7 +95,7 @@ export class OwnerPlanner {
       const files = isHere(inPlace) ? own : inPlace.mounted?.get(source)?.files;
       if (files) return keep(inPlace, files);
       this.warnings.push(
-        `the owners of ${name}${onNodeText(facts, inPlace.nodeId)} cannot be read, so the files lose their owners; to keep the owners, first run "tsctl upgrade", or deploy from ${inPlace.directory} on that node`,
+        `the owners of ${name}${onNodeText(facts, inPlace.nodeId)} cannot be read, so the files lose their owners; to keep the owners, deploy from ${inPlace.directory} on that node`,
       );
     } else if (ownNodeId && (takesOwners || (before ? isHere(before) : !isDeployed))) {
       return keep({ nodeId: ownNodeId, directory: checkout.directory }, own);

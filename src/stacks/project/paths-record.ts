@@ -25,7 +25,7 @@ export interface InPlace {
   readonly source: string;
   /**
    * Whether it is a pinned directory. What cannot be pinned keeps its tasks by a constraint.
-   * COMPAT(0.6.0): it is false for a pinned file too, because that tsctl would pin the file's folder.
+   * It is false for a pinned file too, whose folder is not pinned.
    */
   readonly isPinned: boolean;
   /** Set when the user has retired its node without a backup of it, so that no restore is awaited. */
@@ -104,7 +104,7 @@ export async function writeLabel(
   const write = async (config: Config | undefined): Promise<unknown> => {
     const text = change(labelIn(config, label));
     if (text === labelIn(config, label)) return;
-    // COMPAT(0.5.0): its tsctl refuses a config without paths.
+    // A config without paths counts as damaged.
     const labels: Record<string, string> = { ...(config?.spec?.annotations?.labels ?? { [PATHS_LABEL]: NO_PATHS }) };
     if (text === undefined) delete labels[label];
     else labels[label] = text;

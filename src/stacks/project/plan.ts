@@ -228,7 +228,7 @@ function editOf(
   const isPlain = !(isPinned && subpath) && edit.secrets.length === 0;
   // An empty directory must not take the place of data that has gone missing.
   const bindOptions = mount.bindOptions && { ...mount.bindOptions, createmountpoint: false };
-  // COMPAT(0.5.0): a file with an archive is mounted as a part of its folder, which must not be pinned in its place.
+  // A file with an archive of 0.5.0 is mounted as a part of its folder, which must not be pinned in its place.
   const pinsFile = store.isPinnedFile && isPlain && canPin(service, target);
   return {
     ...edit,

@@ -39,7 +39,7 @@ export function planPull(stack: Stack, use: ImageUse, facts: PullFacts): PullSte
     change,
     warning: isDue ? `service ${service.name}: ${pull ? "--pull" : "pull_policy"} has no effect, ${reason}` : undefined,
   });
-  // COMPAT(0.5.0): it looked for Compose's name of a build in registries, so rejected tasks get the build now.
+  // A service of 0.5.0 may look for Compose's name of a build in registries. If its tasks are rejected, it gets the build.
   if (builder?.buildKey === "alone") return { change: isRejected && !service.buildKey ? AGAIN : change };
   if (service.source === "build") return { change };
   if (stack.services.some((one) => one.build && pushedName(imageOf(one)) === pushedName(text)))

@@ -11,7 +11,7 @@ export function variablesOf({ spec }: Pick<Service, "spec">): readonly string[] 
   return spec?.annotations?.labels[VARIABLES_LABEL]?.split(",") ?? [];
 }
 
-/** COMPAT(0.5.0): it recorded the names only in the labels of the services. */
+/** A project of 0.5.0 has the names only in the labels of the services. */
 function namesIn(text: string | undefined, deployed: readonly Service[]): readonly string[] {
   return text?.split(",").filter(Boolean) ?? deployed.flatMap(variablesOf);
 }

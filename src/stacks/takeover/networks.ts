@@ -36,11 +36,6 @@ export function subnetsOf({ networks }: Stack): Record<string, string> {
 
 /** Gives the networks of a takeover the subnets of their bridges, and warns of what will differ. @param stack with its files */
 export function withBridges(plan: TakeoverPlan, stack: Stack, facts: NetworkFacts): Stack {
-  if (!plan.surroundings) {
-    const names = stack.networks.flatMap((spec) => (subnetOf(spec) || isLanNetwork(spec) ? [] : nameOf({ spec })));
-    const text = `network ${shortList(names)} will not keep the subnet that it has under docker compose; tswarm on node ${plan.node} or on a manager is too old to report that subnet; to keep the subnet, set it under "ipam:" in the Compose file, or run "tsctl upgrade" before the takeover`;
-    return names.length > 0 ? warned(stack, [text]) : stack;
-  }
   const warnings: string[] = [];
   const kept: Record<string, string> = {};
   const whereIs = mentionsIn(stack);

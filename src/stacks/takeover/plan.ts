@@ -8,9 +8,8 @@ import type {
   TakeoverRecord,
 } from "../../api/generated/tswarm/v1/compose_projects.js";
 import type { VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
-import { hasFeature } from "../../model/labels/node-labels.js";
+import { isDockerNode } from "../../model/labels/node-labels.js";
 import { nodeName } from "../../model/nodes/node-name.js";
-import { ownerName } from "../../model/sidecars.js";
 import { keepsHostname } from "../../model/stacks/kept-hostname.js";
 import { mountAt, projectMounts } from "../../model/stacks/project-files.js";
 import { ANONYMOUS_NAME } from "../../model/volumes/unpinned-data.js";
@@ -58,14 +57,9 @@ export function planTakeover(stack: Stack, facts: TakeoverFacts): TakeoverPlan |
     .filter((one) => !one.isOneOff)
     .sort((a, b) => Number(b.isRunning) - Number(a.isRunning) || a.name.localeCompare(b.name));
   const of = ({ name }: StackService) => containers.filter(({ service }) => service === name);
-  const hostnames = stack.services.flatMap((service) => {
-    const owner = stack.services.find((one) => nameOf(one) === ownerName(service.spec.task));
-    // COMPAT(0.5.0): its nodes tell no host name. That begins the id of the container whose network is used.
-    return of(service).map(({ id, hostname }) => ({
-      service: nameOf(service),
-      hostname: hostname || ((owner && of(owner)[0]?.id) ?? id).slice(0, 12),
-    }));
-  });
+  const hostnames = stack.services.flatMap((service) =>
+    of(service).map(({ hostname }) => ({ service: nameOf(service), hostname })),
+  );
   const record: TakeoverRecord = {
     nodeId,
     isDone: false,
@@ -182,16 +176,14 @@ export function pinnedVolumes(services: readonly Pick<StackService, "spec">[]): 
   return [...new Set(uses.map(({ name }) => name))];
 }
 
-/** Names the containers' host names that an older leader would not pass on. @param stack with its final mounts */
+/** Names the containers' host names that a leader with Docker would not pass on. @param stack with its final mounts */
 export function lostHostnames({ record }: TakeoverPlan, stack: Stack, nodes: readonly Node[]): readonly string[] {
-  const older = nodes.find(
-    ({ role, description }) => role === NodeRole.MANAGER && description && !hasFeature(description, "kept-hostnames"),
-  );
-  if (!older) return [];
+  const docker = nodes.find(({ role, description }) => role === NodeRole.MANAGER && isDockerNode(description));
+  if (!docker) return [];
   return stack.services.flatMap((service) => {
     const takenContainers = record.hostnames.find((one) => one.service === nameOf(service));
     if (!takenContainers || !keepsHostname(service.spec.task, service.spec.annotations)) return [];
-    return `service ${service.name}: manager ${nodeName(older)} is too old to keep the container's host name; the application may store its data under that name; run "tsctl upgrade", or set "hostname: ${takenContainers.hostname}"`;
+    return `service ${service.name}: manager ${nodeName(docker)} runs Docker, which cannot keep the container's host name; the application may store its data under that name; move that manager to tswarm with "tsctl migrate", or set "hostname: ${takenContainers.hostname}"`;
   });
 }
 

@@ -1,4 +1,4 @@
-/** Tests that a deployment reaches its end: without its client, under another leader, and beside an older manager. */
+/** Tests that a deployment reaches its end: without its client, under another leader, and beside Docker's managers. */
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -8,7 +8,7 @@ import { NodeDescription, TaskState } from "../../../src/api/generated/docker/sw
 import { releasesOf } from "../../../src/manager/features/monitoring/history/release-records.js";
 import { STACK_DEPLOYMENTS } from "../../../src/manager/features/stacks/deployments/feature.js";
 import { PLAN_PARTS } from "../../../src/manager/features/stacks/deployments/records.js";
-import { FEATURES, FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
+import { AGENT_LABELS } from "../../agent-labels.js";
 import { BROKEN_AT_START, withResult } from "../../check-results.js";
 import { start } from "../../cli/run.js";
 import { temporaryDirectory } from "../../temporary-directory.js";
@@ -196,7 +196,7 @@ test.serial("the next leader writes the rest of a plan that is larger than an en
   const group = await ManagerGroup.start(t, 3, WITHOUT_HEARTBEATS);
   const { store } = (await group.leader()).manager;
   const [next, door] = await group.followers();
-  const description = NodeDescription.fromPartial({ engine: { labels: { [FEATURES_LABEL]: FEATURES.join() } } });
+  const description = NodeDescription.fromPartial({ engine: { labels: AGENT_LABELS } });
   await store.update((tx) => {
     for (const node of tx.all("node")) tx.update("node", { ...node, description });
   });

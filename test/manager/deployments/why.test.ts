@@ -117,7 +117,7 @@ test.serial("half a rollback is a problem until it is repeated", async (t) => {
   t.deepEqual([await shop.halves(), shop.images()], [[], ["api:1", "db:1"]]);
 });
 
-test.serial("the release of a vanished older client is a problem after some minutes, for a day", async (t) => {
+test.serial("the release of a vanished client is a problem after some minutes, for a day", async (t) => {
   const { connection, run, halves } = await start(t, chain("1", "1"));
   await connection.call(
     ReleasesService.begin,

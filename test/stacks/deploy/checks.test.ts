@@ -5,10 +5,8 @@ import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { ControlService } from "../../../src/api/generated/docker/swarmkit/v1/control.js";
 import { SecretSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
-import { PlannerService } from "../../../src/api/generated/tswarm/v1/planner.js";
 import { oneLine } from "../../../src/model/text/message-parts.js";
 import { containerOf } from "../../../src/model/workload.js";
-import type { Connection } from "../../../src/operations/connection.js";
 import { readLiveObjects } from "../../../src/rollout/plan/live-stack.js";
 import { STACK_LABEL, type Stack } from "../../../src/rollout/stack.js";
 import { execute, type Outcome } from "../../cli/run.js";
@@ -123,21 +121,17 @@ test("an existing stack gains a privilege only with the flag", async (t) => {
   t.regex((await stack("deploy", loose)).stderr, /^nothing to change/);
 });
 
-test("secrets are compared without a write, also by a manager that lacks CompareSecret", async (t) => {
+test("secrets are compared without a write", async (t) => {
   const { cluster } = await start(t);
   const annotations = { name: "shop_key", labels: { [STACK_LABEL]: "shop" } };
   const specOf = (data: string) => SecretSpec.fromPartial({ annotations, data: Buffer.from(data) });
   const { secret } = await cluster.call(ControlService.createSecret, { spec: specOf("one") });
   const connection = cluster.connect(t);
-  for (const missing of [ControlService.updateSecret.path, PlannerService.compareSecret.path]) {
-    const call: Connection["call"] = (method, request) =>
-      connection.call(method.path === missing ? { ...method, path: `${missing}Missing` } : method, request);
-    for (const data of ["one", "two", "one more"]) {
-      const stack = { name: "shop", secrets: [specOf(data)] } as unknown as Stack;
-      const live = await readLiveObjects({ ...connection, call }, stack);
-      t.is(live.currentSecrets.has(secret!.id), data === "one", `${data} without ${missing}`);
-      t.deepEqual(live.secrets, [secret]);
-    }
+  for (const data of ["one", "two", "one more"]) {
+    const stack = { name: "shop", secrets: [specOf(data)] } as unknown as Stack;
+    const live = await readLiveObjects(connection, stack);
+    t.is(live.currentSecrets.has(secret!.id), data === "one", data);
+    t.deepEqual(live.secrets, [secret]);
   }
 });
 

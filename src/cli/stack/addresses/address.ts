@@ -3,7 +3,7 @@ import type { Node } from "../../../api/generated/docker/swarmkit/v1/objects.js"
 import type { TryPortRequest, TryRouteRequest } from "../../../api/generated/tswarm/v1/address_check.js";
 import type { CertificateStatus } from "../../../api/generated/tswarm/v1/ingress.js";
 import type { CheckResult } from "../../../api/generated/tswarm/v1/route_checks.js";
-import { hasFeature } from "../../../model/labels/node-labels.js";
+import { isTswarmAgent } from "../../../model/labels/node-labels.js";
 
 /** Completes "SERVICE … at ADDRESS". */
 export interface Sighting {
@@ -34,5 +34,5 @@ export interface Address {
 }
 
 export function canTry(node: Node | undefined): boolean {
-  return hasFeature(node?.description, "route-checks");
+  return isTswarmAgent(node?.description);
 }

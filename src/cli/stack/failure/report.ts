@@ -234,7 +234,7 @@ function keptLines(failed: FailedDeployment): readonly string[] {
     : [];
 }
 
-/** COMPAT(0.6.0): its leader does not tell which release a task belongs to. */
+/** For a failure whose releases could not be read, as under a leader that runs Docker. */
 function withoutReleases({ state, stack, failure }: Deployment): readonly string[] {
   if (state === State.ROLLED_BACK) return [];
   const isServiceUndone = readUpdateFailure(failure!).kind === "rolled-back";

@@ -25,7 +25,7 @@ export function recordedDefaults(
   const text = labelIn(config, RECORDED_DEFAULTS_LABEL);
   if (text !== undefined) return text === FIRST_DEFAULTS ? FIRST_DEFAULTS : NEW_DEFAULTS;
   if (deployed.some(({ spec }) => hasNewDefaults(spec))) return NEW_DEFAULTS;
-  // COMPAT(0.6.0): it recorded no defaults. The config alone shows no deployment, since `pull` creates it too.
+  // A record of 0.6.0 has no defaults. The config alone shows no deployment, since `pull` creates it too.
   const hasPaths = attempt(() => pathsIn(config).paths.length > 0, ClientError) ?? true;
   const wasDeployed = deployed.length > 0 || hasPaths || labelIn(config, VARIABLE_NAMES_LABEL) !== undefined;
   return wasDeployed ? FIRST_DEFAULTS : undefined;

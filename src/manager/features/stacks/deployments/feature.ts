@@ -7,7 +7,6 @@ import { unaryService } from "../../../calls/unary-service.js";
 import type { Feature } from "../../../feature.js";
 import { servicesOf } from "../../monitoring/history/release-records.js";
 import { lostMigrations } from "../../storage/backups/restore-schema-migrations.js";
-import { CLIENT_UNDO } from "./client-undo.js";
 import { LeaderDeployments } from "./leader-deployments.js";
 import { DEPLOYMENT_KINDS, openDeployments, readPlan, saveDeployment } from "./records.js";
 
@@ -22,7 +21,6 @@ export const STACK_DEPLOYMENTS: Feature<LeaderDeployments> = {
         isRefusal: true,
       })),
   },
-  admission: [CLIENT_UNDO],
   hiddenKinds: DEPLOYMENT_KINDS,
   // A backup may be months old, so its open deployments must not run schema migrations or remove anything.
   afterRestore: interruptAll,

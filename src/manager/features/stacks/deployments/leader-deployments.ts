@@ -18,14 +18,12 @@ import { isOver, isPruning } from "../../../../model/stacks/deployments.js";
 import { adoptedUpdates, undoTargets } from "../../../../rollout/undo-plan.js";
 import { notFound, StatusError, unavailable, unimplemented } from "../../../../rpc/status-error.js";
 import type { StoreEvent } from "../../../../store/change.js";
-import type { StoreReader } from "../../../../store/tables.js";
 import { isTermOver } from "../../../calls/write-error.js";
 import { checkDeployingClient } from "../../../cluster-level.js";
 import { allManagersRunTswarm } from "../../../docker-guards/docker-managers.js";
 import type { LeaderContext, LeaderPart } from "../../../feature.js";
 import { addExtension } from "../../../resource-records.js";
 import { certificateOf } from "./author-connection.js";
-import { withKeptSettings } from "./earlier-plan.js";
 import { checkPlan } from "./plan-check.js";
 import { DEPLOYMENTS, deploymentsOf, expiredRecords, openDeployments, PLAN_PARTS, partsOf } from "./records.js";
 import { RollbackChecks } from "./rollback-checks.js";
@@ -73,8 +71,7 @@ export class LeaderDeployments implements LeaderPart {
   async submit(request: SubmitDeploymentRequest, author: Author | undefined): Promise<void> {
     const { store, nodeId } = this.#context;
     const { id } = request;
-    const asked = checkPlan(request);
-    const given = request.clientLevel === undefined ? withKeptSettings(asked, store.view(hostNetworkId)) : asked;
+    const given = checkPlan(request);
     const { stack, origin } = given;
     if (store.view((read) => DEPLOYMENTS.get(read, id))) return;
     if (this.#storing.has(id)) throw unavailable("the deployment is still being stored");
@@ -85,7 +82,7 @@ export class LeaderDeployments implements LeaderPart {
       // Such a manager would drop the deployment on becoming the leader, and would show its plan to watchers.
       if (!allManagersRunTswarm(read, nodeId))
         throw unimplemented(
-          "the managers cannot run the deployment themselves, because one of them runs Docker or an older tswarm",
+          "the managers cannot run the deployment themselves, because one of them runs Docker or has not said what it runs",
         );
       if (openDeployments(read, stack).length >= MAX_OPEN)
         throw new StatusError(status.RESOURCE_EXHAUSTED, `too many deployments of ${stack} at once; try again`);
@@ -145,6 +142,7 @@ export class LeaderDeployments implements LeaderPart {
     const deployment = find();
     if (isOver(deployment)) this.#sessions.delete(id);
     const reports = session.reportsAfter(seen);
+    // COMPAT(0.7.0): without isCancelling, its tsctl interrupts the deployment that it has asked to cancel.
     return { deployment, reports, cursor: prefix + session.news.count, isCancelling: session.isCancelled };
   }
 
@@ -205,8 +203,4 @@ export class LeaderDeployments implements LeaderPart {
   #sessionOf(id: string): DeploymentSession {
     return getOrAdd(this.#sessions, id, () => new DeploymentSession(this.#context.clock));
   }
-}
-
-function hostNetworkId(read: StoreReader): string | undefined {
-  return read.all("network").find(({ spec }) => spec?.annotations?.name === "host")?.id;
 }

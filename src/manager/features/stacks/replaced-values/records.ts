@@ -5,7 +5,7 @@ import type { StoreReader } from "../../../../store/tables.js";
 import type { Transaction } from "../../../../store/transaction.js";
 import { addExtension, Records } from "../../../resource-records.js";
 
-/** Managers since 0.5.0 keep the kinds that begin with `tswarm.deployment` from watchers. */
+/** Managers keep the kinds that begin with `tswarm.deployment` from watchers. */
 export const VALUES_KIND = "tswarm.deployment-values";
 const MAX_PROJECTS = 500;
 /** The record is written together with a service, and both must fit into one entry of the log. */

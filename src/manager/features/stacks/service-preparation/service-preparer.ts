@@ -1,10 +1,10 @@
 /** Asks the scheduler where a planned service would run, and has those nodes pull its images. It stores nothing. */
 
-import { status } from "@grpc/grpc-js";
 import { type Node, Service, type Task } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import { ImageLookUpService } from "../../../../api/generated/tswarm/v1/image_look_up.js";
 import type { PrepareSuccessorRequest, SuccessorProgress } from "../../../../api/generated/tswarm/v1/successors.js";
 import { withRecords } from "../../../../model/images/service-images.js";
+import { isTswarmAgent } from "../../../../model/labels/node-labels.js";
 import { writeRefusal } from "../../../../model/status/refusal.js";
 import { tasksAtOnce } from "../../../../model/volumes/volume-use.js";
 import { containerOf } from "../../../../model/workload.js";
@@ -19,7 +19,6 @@ import { MAX_PLANNED_TASKS, placementView, plannedTask, planPlacement } from "..
 import { boundPlacement } from "../../../scheduler/planner-service.js";
 import { withStoredCredentials } from "../../../task-rules/registry-credentials.js";
 import { withoutTasksOf } from "../../../task-rules/without-tasks.js";
-import { looksImagesUp } from "../../images/tags/image-finder.js";
 import { ImageResolver } from "../../images/tags/image-resolver.js";
 import { planRestore } from "../../monitoring/history/release-rollback.js";
 import { unpinnedRefusal } from "./unpinned-directories.js";
@@ -103,8 +102,8 @@ export class ServicePreparer {
 
   async #fetch(task: Task, node: Node, stream: Stream): Promise<void> {
     const onNode = (text: string) => `node ${hostnameOf(node)}: ${text}`;
-    const outdated = { note: onNode("it runs Docker or an older tswarm, and pulls only when the task starts") };
-    if (!looksImagesUp(node)) return void stream.send(outdated);
+    if (!isTswarmAgent(node.description))
+      return void stream.send({ note: onNode("it runs Docker, and pulls only when the task starts") });
     const request = { nodeId: node.id, container: containerOf(task.spec) };
     const { caller, clock } = this.#context;
     let nextNoteMs = 0;
@@ -117,8 +116,7 @@ export class ServicePreparer {
       }
     } catch (error) {
       if (!(error instanceof StatusError)) throw error;
-      if (error.code !== status.UNIMPLEMENTED) throw failedPrecondition(onNode(error.message));
-      stream.send(outdated);
+      throw failedPrecondition(onNode(error.message));
     }
   }
 }

@@ -2,10 +2,7 @@
 import { StoredVariables } from "../../../../api/generated/tswarm/v1/project_variables.js";
 import { Records } from "../../../resource-records.js";
 
-/**
- * Managers since 0.5.0 keep the kinds that begin with `tswarm.deployment` from watchers, also after a downgrade by
- * hand.
- */
+/** Managers keep the kinds that begin with `tswarm.deployment` from watchers. */
 export const VARIABLES_KIND = "tswarm.deployment-variables";
 
 export const VARIABLES = new Records<StoredVariables>(
