@@ -22,6 +22,12 @@ test("each entry point has an example", (t) => {
   );
 });
 
+test("the package exports no internal module", (t) => {
+  for (const module of ["src/async/timeout.js", "netns/namespace.js"]) {
+    t.throws(() => import.meta.resolve(`tswarm/build/${module}`), { code: "ERR_PACKAGE_PATH_NOT_EXPORTED" });
+  }
+});
+
 for (const [name, said] of Object.entries(SAID)) {
   test(`the example of tswarm/${name} does what it says`, (t) => {
     t.is(execFileSync(process.execPath, [join(PROJECT, "examples", `${name}.mjs`)], { encoding: "utf8" }), said);
