@@ -70,7 +70,10 @@ function markClientsPure(file) {
   writeFileSync(file, readFileSync(file, "utf8").replaceAll(`= ${call}`, `= /* @__PURE__ */ ${call}`));
 }
 
-/** Makes encoders treat an absent field as its default, since programs of an earlier release do not set the fields that were added later. */
+/**
+ * Makes encoders treat an absent field as its default. Some messages are stored as JSON and encoded later, such as the results of route
+ * checks in an agent's local.json. Those lack the fields that were added since they were stored, and a list or a map cannot be `optional`.
+ */
 function tolerateAbsentFields(file) {
   const tolerant = (encoder) =>
     encoder

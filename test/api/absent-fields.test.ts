@@ -1,4 +1,4 @@
-/** Tests messages that a program of an earlier release builds, which lack the fields that were added since. */
+/** Tests messages that were stored as JSON, which lack the fields that were added since. */
 import test from "ava";
 import { Endpoint, RowUpdate } from "../../src/api/generated/tswarm/v1/link.js";
 
