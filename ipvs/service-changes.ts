@@ -71,7 +71,7 @@ export function sameFrontends(one: VirtualService, other: VirtualService): boole
   );
 }
 
-export function sameService(one: VirtualService, other: VirtualService): boolean {
+function sameService(one: VirtualService, other: VirtualService): boolean {
   if (one === other) return true;
   return (
     one.id === other.id &&

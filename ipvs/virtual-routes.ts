@@ -20,7 +20,7 @@ import { AF, familyOfAddress, kernelFamilies } from "./family.js";
 import type { VirtualService } from "./load-balancer.js";
 
 /** The protocol number that marks the routes as ours. The choice is arbitrary: RTPROT_* values 5…255 are left to routing daemons. */
-export const ROUTE_PROTOCOL = 84;
+const ROUTE_PROTOCOL = 84;
 /** Interface index of `lo`, which is the first link of every namespace. */
 const LOOPBACK_INDEX = 1;
 

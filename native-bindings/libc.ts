@@ -62,11 +62,10 @@ export const IP_BIND_ADDRESS_NO_PORT = 24;
 export const SOL_IPV6 = 41;
 export const IPV6_V6ONLY = 26;
 
-export const MSG_PEEK = 2;
 export const MSG_DONTWAIT = 0x40;
 export const MSG_TRUNC = 0x20;
 
-export const POLLIN = 1;
+const POLLIN = 1;
 
 export const CLONE_FS = 0x00000200;
 export const CLONE_NEWNS = 0x00020000;

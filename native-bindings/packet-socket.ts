@@ -33,10 +33,9 @@ const PACKET_STATISTICS = 6;
 const ETH_P_ALL = 3;
 const ARPHRD_LOOPBACK = 772;
 export const ETH_P_IP = 0x0800;
-export const ETH_P_ARP = 0x0806;
 export const ETH_P_IPV6 = 0x86dd;
 export const PACKET_HOST = 0;
-export const PACKET_OUTGOING = 4;
+const PACKET_OUTGOING = 4;
 /** The sizes of struct sockaddr_ll and of struct sock_fprog. */
 const ADDRESS_BYTES = 20;
 const FPROG_BYTES = 2 * koffi.sizeof("void *");

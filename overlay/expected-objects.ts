@@ -68,7 +68,7 @@ const PLAIN_BRIDGE = { stp: false, vlanFiltering: false, multicastSnooping: fals
  * The default connection tracking settings of each namespace on the path of a published port. Without the first, a
  * segment that arrives twice, the second time outside of the window, would not be translated and would get a reset.
  */
-export const CONNTRACK_TCP_SETTINGS: readonly SysctlObject[] = [BE_LIBERAL, ...timeoutSettings()];
+const CONNTRACK_TCP_SETTINGS: readonly SysctlObject[] = [BE_LIBERAL, ...timeoutSettings()];
 
 export function conntrackSettings(chosen: ConntrackTimeouts | undefined): readonly SysctlObject[] {
   return chosen ? [BE_LIBERAL, ...timeoutSettings(chosen)] : CONNTRACK_TCP_SETTINGS;

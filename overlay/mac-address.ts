@@ -21,6 +21,6 @@ export function isUnicastMac(text: string): boolean {
 }
 
 /** Whether the group bit of a MAC address is set */
-export function isMulticastMac(mac: string): boolean {
+function isMulticastMac(mac: string): boolean {
   return (Number.parseInt(mac.slice(0, 2), 16) & 1) === 1;
 }

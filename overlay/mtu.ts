@@ -2,7 +2,7 @@
 export const VXLAN_OVERHEAD_IPV4_BYTES = 50;
 export const VXLAN_OVERHEAD_IPV6_BYTES = 70;
 /** Bytes that ESP adds in transport mode with AES-GCM and a 64-bit integrity check value, without the padding. */
-export const ESP_OVERHEAD_BYTES = 26;
+const ESP_OVERHEAD_BYTES = 26;
 /** ESP pads packets to multiples of this. */
 const ESP_ALIGNMENT_BYTES = 4;
 /** The smallest MTU of a link that carries IPv4 (RFC 791). */

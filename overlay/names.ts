@@ -7,7 +7,7 @@ import { createHash } from "node:crypto";
 import { namespaceName, namespacePrefix, parseNamespaceName } from "../netns/names.js";
 
 /** The longest name of a link: IFNAMSIZ less the final NUL. */
-export const LINK_NAME_MAX = 15;
+const LINK_NAME_MAX = 15;
 export const LOOPBACK = "lo";
 /** Name of the bridge in the host's namespace that connects sandboxes to the host's network. */
 export const GATEWAY_BRIDGE = "tswarm0";
@@ -89,7 +89,7 @@ export function gatewayPortName(nodeId: string, sandboxNetns: string): string {
 }
 
 /** The prefix of the names of all gateway ports of this node. */
-export function gatewayPortPrefix(nodeId: string): string {
+function gatewayPortPrefix(nodeId: string): string {
   return `t${digest(namespacePrefix(nodeId), 6)}`;
 }
 

@@ -98,8 +98,6 @@ export type Step =
   | { readonly kind: "remove-neighbour"; readonly place: NamespaceKey; readonly object: NeighbourObject }
   | { readonly kind: "set-sysctl"; readonly place: NamespaceKey; readonly object: SysctlObject };
 
-export type StepKind = Step["kind"];
-
 /** Describes in one line, to be shown to people, what a step does, to what and where. */
 export function describeStep(step: Step): string {
   return `${describeWhat(step)} in ${step.place === HOST ? "the host's namespace" : step.place}`;

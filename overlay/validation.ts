@@ -7,8 +7,8 @@ import { gatewayPortName, isLinkName, LOOPBACK, networkNamespace, portName, sand
 import type { GatewayBridge, NodeWanted, OverlayNetwork, Sandbox } from "./wanted.js";
 
 /** The range of usable VXLAN network identifiers, which have 24 bits (RFC 7348). */
-export const VNI_LOWEST = 1;
-export const VNI_HIGHEST = 0xffffff;
+const VNI_LOWEST = 1;
+const VNI_HIGHEST = 0xffffff;
 
 /**
  * Checks a wanted state.

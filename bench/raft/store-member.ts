@@ -7,7 +7,7 @@ import { systemRaftClock } from "../../src/raft/node/clock.js";
 import type { JoinResult } from "../../src/raft/node/raft.js";
 import { RaftNode } from "../../src/raft/node/raft-node.js";
 import { openLogStorage } from "../../src/raft/storage/disk-log-storage.js";
-import { grpcTransport } from "../../src/raft/transport/grpc-transport.js";
+import { GrpcTransport } from "../../src/raft/transport/grpc-transport.js";
 import { RaftServices } from "../../src/raft/transport/raft-services.js";
 import { SERVER_OPTIONS } from "../../src/rpc/transport-options.js";
 import { MemoryKeyRing, makeDataKey } from "../../src/security/at-rest/key-ring.js";
@@ -64,10 +64,6 @@ export class StoreMember {
       Date.now(),
     );
     await listen(server, address, serverCredentials(certificate));
-    const makeTransport = grpcTransport({
-      credentials: skipVerifyCredentials,
-      log,
-    });
     const raft = await RaftNode.start<Proposal>({
       nodeId,
       address,
@@ -78,7 +74,7 @@ export class StoreMember {
       stateMachine: replicated.machine,
       transport: (self, handler) => {
         received.setHandler(handler);
-        return makeTransport(self, handler);
+        return new GrpcTransport(self, handler, { credentials: skipVerifyCredentials, log });
       },
       clock: systemRaftClock,
       random: { bytes: systemRandom, next: Math.random },

@@ -41,7 +41,7 @@ import {
 import { commitBatch, encodeKey } from "../nftables/transaction.js";
 import { frontendsOfSets, MARK_SETS, type MarkSet, NO_SETS, type SetChange, type SetStore } from "./mark-sets.js";
 
-/** Just before the mangle table, so that the rules of an older agent that takes over the namespace have the last word. */
+/** Just before the mangle table. The sandboxes that an earlier agent has left have their chains at this priority too. */
 const PRIORITY = nft.PRIORITY_MANGLE - 1;
 /** IPVS takes these packets only after the input hook's filters. */
 const MARKED_FROM_BEHIND: readonly Expression[] = [

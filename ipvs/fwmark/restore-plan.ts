@@ -103,14 +103,6 @@ export function takeDownInput(family: Family): string {
   return clearInput({ chains: new Map(own.map((chain) => [chain, []])), jumps: new Map(jumps) });
 }
 
-/**
- * Whether the chains have exactly the wanted rules, and the jumps to them exist. The order of rules does not matter, because none
- * shadows another.
- */
-export function isAsWanted(found: KernelRules, wanted: Frontends, family: Family): boolean {
-  return rebuildInput(found, wanted, family) === "";
-}
-
 function sameRules(found: readonly string[], wanted: readonly string[]): boolean {
   if (found.length !== wanted.length) return false;
   if (found.every((rule, index) => rule === wanted[index])) return true;

@@ -14,8 +14,8 @@
  * `tswarm-count-published` has all three rules in the forward hook, and its keys are protocol, port and backend. Both tables exist for IPv6 too.
  *
  * Packets create the elements. So a packet costs one hash lookup however many services there are, a change of services writes nothing
- * here, and a reading costs nothing for backends that the namespace has not called. The tables are apart from `tswarm-lb`, which earlier
- * releases would rebuild if they found anything else in it.
+ * here, and a reading costs nothing for backends that the namespace has not called. The tables are apart from `tswarm-lb`, which the
+ * driver rebuilds if it finds anything else in it.
  */
 import { bytesToIp } from "../../native-bindings/address-text.js";
 import type { NftBatch } from "../../native-bindings/nftables/batch.js";

@@ -140,7 +140,7 @@ function exists(nft: NftSocket, { id }: CounterTable): boolean {
  * @returns whether it was there
  */
 function ensure(nft: NftSocket, table: CounterTable): boolean {
-  // Earlier releases have used other hooks.
+  // A table that an early release has left has other hooks.
   const chains: readonly string[] = Object.values(table.hooks);
   if (nft.rules(table.id).filter(({ chain }) => chains.includes(chain)).length === COUNTER_SETS.length) return true;
   const batch = new NftBatch();

@@ -48,7 +48,7 @@ import type { Family } from "../family.js";
 import { NEIGHBOUR_LINKS, SHARED_NEIGHBOUR_LINKS } from "../frontends.js";
 
 /** Number of maps that the endpoints of all services are distributed over, which keeps the kernel's loop check of each map short. */
-export const SHARDS = 64;
+const SHARDS = 64;
 const SHARD_BITS = 6;
 /** Bits of a 32-bit map key that number the slot: what a 24-bit mark leaves after its low 6 bits have selected the map. */
 const SLOT_BITS = 14;

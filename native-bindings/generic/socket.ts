@@ -101,8 +101,3 @@ export function findFamily(netlink: NetlinkSocket, name: string): GenericFamily 
     throw error;
   }
 }
-
-/** Forgets the ids that were resolved so far, for callers that learn that a family no longer exists. */
-export function forgetFamilies(): void {
-  resolved.clear();
-}

@@ -12,7 +12,6 @@ export const IPVS_CMD_DEL_DEST = 7;
 export const IPVS_CMD_GET_DEST = 8;
 export const IPVS_CMD_SET_CONFIG = 12;
 export const IPVS_CMD_GET_CONFIG = 13;
-export const IPVS_CMD_ZERO = 16;
 export const IPVS_CMD_FLUSH = 17;
 
 /** Attributes of a command. */
@@ -60,11 +59,7 @@ export const IPVS_STATS_ATTR_INBYTES = 4;
 export const IPVS_STATS_ATTR_OUTBYTES = 5;
 
 /** Flags of a service. */
-export const IP_VS_SVC_F_PERSISTENT = 0x1;
 export const IP_VS_SVC_F_HASHED = 0x2;
-export const IP_VS_SVC_F_ONEPACKET = 0x4;
 export const IP_VS_SVC_F_SCHED1 = 0x8;
-export const IP_VS_SVC_F_SCHED2 = 0x10;
-export const IP_VS_SVC_F_SCHED3 = 0x20;
 
 export const IP_VS_CONN_F_FWD_MASK = 0x7;

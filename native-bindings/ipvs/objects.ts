@@ -89,7 +89,7 @@ export interface IpvsTimeouts {
   readonly udpS: number;
 }
 
-export const PLAIN_TUNNEL: IpvsTunnel = { type: "ipip", port: 0, flags: 0 };
+const PLAIN_TUNNEL: IpvsTunnel = { type: "ipip", port: 0, flags: 0 };
 
 /** Creates a service that is selected by a firewall mark and has no persistence. */
 export function markService(mark: number, scheduler: string, family: IpvsFamily = "ipv4"): IpvsService {

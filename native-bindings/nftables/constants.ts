@@ -35,7 +35,6 @@ export const NFT_SET_MAP = 0x8;
 export const NFT_SET_TIMEOUT = 0x10;
 /** Rules add the set's elements, which may have counters. */
 export const NFT_SET_EVAL = 0x20;
-export const NFT_SET_CONCAT = 0x80;
 
 /** Flags of a set element. */
 export const NFT_SET_ELEM_INTERVAL_END = 0x1;
@@ -52,7 +51,6 @@ export const CT_STATE_INVALID = 0x1;
 export const CT_STATE_ESTABLISHED = 0x2;
 export const CT_STATE_RELATED = 0x4;
 export const CT_STATE_NEW = 0x8;
-export const CT_STATE_UNTRACKED = 0x40;
 
 /** Bits of a register that `ct status` was loaded into: IPS_* of linux/netfilter/nf_conntrack_common.h. */
 export const CT_STATUS_ASSURED = 0x4;
@@ -65,8 +63,6 @@ export const NFTA_FIB_F_DADDR = 0x2;
 /** The result of `fib … type` for an address of the namespace: RTN_LOCAL of linux/rtnetlink.h. */
 export const RTN_LOCAL = 2;
 
-/** The code of `reject with icmpx` for an unreachable port. */
-export const NFT_REJECT_ICMPX_PORT_UNREACH = 1;
 /** Codes for an unreachable port in ICMP (linux/icmp.h) and ICMPv6 (linux/icmpv6.h). */
 export const ICMP_PORT_UNREACH = 3;
 export const ICMPV6_PORT_UNREACH = 4;
@@ -78,7 +74,6 @@ export const IPPROTO_ICMPV6 = 58;
 export const IPPROTO_SCTP = 132;
 
 /** Hook priorities of linux/netfilter_ipv4.h. */
-export const PRIORITY_RAW = -300;
 export const PRIORITY_MANGLE = -150;
 export const PRIORITY_NAT_DESTINATION = -100;
 export const PRIORITY_FILTER = 0;
@@ -93,7 +88,6 @@ export const KEY_TYPE_ETHER_ADDRESS = 9;
 export const KEY_TYPE_INET_PROTOCOL = 12;
 export const KEY_TYPE_INET_SERVICE = 13;
 export const KEY_TYPE_MARK = 19;
-export const KEY_TYPE_INTERFACE_NAME = 41;
 /**
  * Type number of an integer, which has no length of its own. nft(8) 1.0 aborts when it lists a concatenation with it; use
  * KEY_TYPE_MARK for any 4-byte number.

@@ -65,7 +65,7 @@ export function describeExpression(expression: Expression, nameSet: (name: strin
   }
 }
 
-export function describeVerdict(verdict: Verdict): string {
+function describeVerdict(verdict: Verdict): string {
   return "chain" in verdict ? `${verdict.kind} ${verdict.chain}` : verdict.kind;
 }
 

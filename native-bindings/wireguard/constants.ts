@@ -18,7 +18,6 @@ export const WGDEVICE_A_PEERS = 8;
 export const WGDEVICE_F_REPLACE_PEERS = 1;
 
 export const WGPEER_A_PUBLIC_KEY = 1;
-export const WGPEER_A_PRESHARED_KEY = 2;
 export const WGPEER_A_FLAGS = 3;
 export const WGPEER_A_ENDPOINT = 4;
 export const WGPEER_A_PERSISTENT_KEEPALIVE_INTERVAL = 5;
@@ -26,7 +25,6 @@ export const WGPEER_A_LAST_HANDSHAKE_TIME = 6;
 export const WGPEER_A_RX_BYTES = 7;
 export const WGPEER_A_TX_BYTES = 8;
 export const WGPEER_A_ALLOWEDIPS = 9;
-export const WGPEER_A_PROTOCOL_VERSION = 10;
 
 export const WGPEER_F_REMOVE_ME = 1;
 export const WGPEER_F_REPLACE_ALLOWEDIPS = 2;

@@ -6,9 +6,7 @@ export const XFRM_MSG_GETSA = 0x12;
 export const XFRM_MSG_NEWPOLICY = 0x13;
 export const XFRM_MSG_DELPOLICY = 0x14;
 export const XFRM_MSG_GETPOLICY = 0x15;
-export const XFRM_MSG_EXPIRE = 0x18;
 export const XFRM_MSG_UPDPOLICY = 0x19;
-export const XFRM_MSG_UPDSA = 0x1a;
 export const XFRM_MSG_FLUSHSA = 0x1c;
 export const XFRM_MSG_FLUSHPOLICY = 0x1d;
 
@@ -21,20 +19,13 @@ export const XFRMA_REPLAY_ESN_VAL = 23;
 export const XFRMA_ADDRESS_FILTER = 26;
 export const XFRMA_IF_ID = 31;
 
-/** Multicast groups of notifications. */
-export const XFRMNLGRP_EXPIRE = 2;
-export const XFRMNLGRP_SA = 3;
-export const XFRMNLGRP_POLICY = 4;
-
 export const IPPROTO_ESP = 50;
 
 export const XFRM_MODE_TRANSPORT = 0;
-export const XFRM_MODE_TUNNEL = 1;
 /** Bound end-to-end tunnel: packets look as in transport mode, and have a route of their own once they are encrypted. */
 export const XFRM_MODE_BEET = 4;
 export const XFRM_POLICY_IN = 0;
 export const XFRM_POLICY_OUT = 1;
-export const XFRM_POLICY_FWD = 2;
 export const XFRM_POLICY_ALLOW = 0;
 export const XFRM_POLICY_BLOCK = 1;
 

@@ -57,11 +57,11 @@ export function deletePolicy(id: PolicyId): XfrmOperation {
   );
 }
 
-export function describeAssociation({ source, destination, spi }: AssociationId): string {
+function describeAssociation({ source, destination, spi }: AssociationId): string {
   return `${formatSpi(spi)} from ${source} to ${destination}`;
 }
 
-export function describePolicy({ selector }: PolicyId): string {
+function describePolicy({ selector }: PolicyId): string {
   const { source, destination, destinationPort } = selector;
   return `from ${source} to ${destination}${destinationPort === 0 ? "" : ` port ${destinationPort}`}`;
 }

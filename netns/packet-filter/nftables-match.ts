@@ -14,7 +14,7 @@ import { type ConnectionMatch, NEIGHBOUR_DISCOVERY_TYPES, type PacketMatch, type
 export const REGISTER = 1;
 export const ALL_BITS = 0xffff_ffff;
 /** Name of a rule's anonymous port set in its `lookup`, until the kernel replaces %d by a number. */
-export const PORT_SET_NAME = "__set%d";
+const PORT_SET_NAME = "__set%d";
 const PROTOCOL_NUMBERS: Readonly<Record<TransportProtocol, number>> = {
   tcp: nft.IPPROTO_TCP,
   udp: nft.IPPROTO_UDP,
@@ -73,7 +73,7 @@ interface CompiledMatch {
   readonly portSet?: PortSet;
 }
 
-export function compileMatch(
+function compileMatch(
   match: PacketMatch,
   family: "ip" | "ip6" = "ip",
   listed = match.sourcePorts ?? match.destinationPorts,

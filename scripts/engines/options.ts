@@ -104,7 +104,7 @@ export function filesOf(combination: Combination, options: EnginesOptions): read
 }
 
 /** Debian's kernel is left out: the clients are too large for an emulated machine. */
-export function hasCurrentEngine({ release, kernel }: Combination): boolean {
+function hasCurrentEngine({ release, kernel }: Combination): boolean {
   return release === RELEASES.at(-1) && kernel === "host";
 }
 

@@ -29,7 +29,7 @@ export class LoadAwareDeadline {
 }
 
 /** Returns the share of a processor that a runnable program gets at present. */
-export function processorShare(): number {
+function processorShare(): number {
   // The unit tests may run on macOS, which has no /proc.
   if (process.platform !== "linux") return 1;
   const [, running] = / (\d+)\/\d+ /.exec(readFileSync("/proc/loadavg", "utf8")) ?? [];

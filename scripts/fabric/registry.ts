@@ -21,7 +21,7 @@ export interface RegistryOptions {
 }
 
 export const REGISTRY_USER = "ann";
-export const REGISTRY_PORT = 5000;
+const REGISTRY_PORT = 5000;
 
 /** The registry accepts only bcrypt, which Node.js lacks, so the passwords are fixed. */
 const PASSWORD_HASHES = {

@@ -2,7 +2,7 @@
 import { exponentialBackoffMs } from "../async/exponential-backoff.js";
 
 /** The initial backoff, the same as that of SwarmKit's agent for its session. */
-export const INITIAL_RETRY_BACKOFF_MS = 100;
+const INITIAL_RETRY_BACKOFF_MS = 100;
 /** The maximum backoff, the same as that of SwarmKit's agent for its session. */
 export const MAX_RETRY_BACKOFF_MS = 8000;
 

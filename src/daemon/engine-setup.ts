@@ -29,7 +29,8 @@ import { isMapping } from "../model/text/decode.js";
 import { replaceFileSync } from "../security/at-rest/replace-file.js";
 import { indentOf, withMember } from "./json-text.js";
 
-export const DEFAULT_ENGINE_PID_FILE = "/var/run/docker.pid";
+const DEFAULT_ENGINE_PID_FILE = "/var/run/docker.pid";
+
 export { DEFAULT_ENGINE_CONFIG, DEFAULT_ENGINE_SOCKET };
 
 /** A hung engine must not block the installation of a package. */

@@ -96,7 +96,7 @@ async function run(flags: RunFlags, state: StateDirectory): Promise<void> {
   };
   const node = new LocalNode(context);
   for (const signal of ["SIGTERM", "SIGINT", "SIGUSR2"] as const) {
-    // The unit's RestartKillSignal also reaches the daemon of an earlier release in an upgrade, and SIGUSR2 would kill that.
+    // SIGINT is the unit's RestartKillSignal.
     const isRestart = signal === "SIGUSR2" || (signal === "SIGINT" && isUnitProcess());
     process.on(signal, () => {
       log(`${signal}: stopping${isRestart ? " for a restart" : ""}; tasks keep running`);

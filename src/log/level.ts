@@ -8,7 +8,7 @@ export const DEFAULT_LOG_LEVEL: LogLevel = "info";
 
 /**
  * Returns the file that holds a manager's log level; it is absent for the default. A flag would not do: a manager in a systemd unit keeps
- * running when tswarmd restarts with another level, and after a downgrade the older manager would reject the flag.
+ * running when tswarmd restarts with another level.
  */
 export function logLevelFile(managerDir: string): string {
   return join(managerDir, "log-level");

@@ -66,7 +66,7 @@ export function callUnary<Request, Response>(
 export const callAndClose: typeof callUnary = (client, ...call) =>
   callUnary(client, ...call).finally(() => client.close());
 
-/** Replaces grpc-js's account of its internal steps. `tsctl setup` recognizes the first two words, also in earlier releases. */
+/** Replaces grpc-js's account of its internal steps. `tsctl setup` recognizes the first two words. */
 function withPlainTimeout(error: ServiceError, timeoutMs: number): ServiceError {
   if (error.code !== status.DEADLINE_EXCEEDED || !error.details.startsWith("Deadline exceeded after")) return error;
   const details = `Deadline exceeded: no response within ${Math.round(timeoutMs) / 1000} s`;

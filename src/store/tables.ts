@@ -43,7 +43,7 @@ export const slotKey = (serviceId: string, slot: number) => `${serviceId}/${slot
 export const portKey = ({ publishedPort, protocol }: Pick<PortConfig, "publishedPort" | "protocol">) =>
   `${publishedPort}/${protocol}`;
 /** Returns the slot of a global service's task, which is its node. */
-export const nodeSlotKey = (serviceId: string, nodeId: string) => `${serviceId}/${nodeId}`;
+const nodeSlotKey = (serviceId: string, nodeId: string) => `${serviceId}/${nodeId}`;
 
 const named = (object: {
   readonly spec: { readonly annotations: { readonly name: string } | undefined } | undefined;

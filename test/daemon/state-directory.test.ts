@@ -1,10 +1,9 @@
 /** The lock on a state folder, between real processes. */
-import { spawn, spawnSync } from "node:child_process";
+import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, readFileSync, readlinkSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
-import { until } from "../../scripts/fabric/poll.js";
 import { StateDirectory } from "../../src/daemon/state/state-directory.js";
 import { temporaryDirectory } from "../temporary-directory.js";
 
@@ -46,45 +45,14 @@ test("the lock is exclusive, and is released when its holder gets SIGKILL", asyn
 test("a reused pid does not count as the lock's holder", (t) => {
   const { path, lockFile } = folder(t);
   writeFileSync(lockFile, "1 99@pid:[4026531836]\n");
-  // Drop CAP_SYS_PTRACE as the systemd unit does, so that the namespaces of other processes cannot be inspected.
-  const words = [
-    "--bounding-set=-sys_ptrace",
-    "--inh-caps=-sys_ptrace",
-    process.execPath,
-    "--input-type=module",
-    "-e",
-    OPEN,
-  ];
-  const run = spawnSync("setpriv", [...words, path], { encoding: "utf8" });
-  t.is(run.stderr, "");
-  t.is(run.status, 0);
-});
-
-test("a running daemon of the first release is detected, although it holds no file lock", async (t) => {
-  const { path, lockFile } = folder(t);
-  const child = spawn("sleep", ["600"]);
-  t.teardown(() => child.kill("SIGKILL"));
-  await once(child, "spawn");
-  const ticks = readFileSync(`/proc/${child.pid}/stat`, "utf8").split(" ")[21];
-  writeFileSync(lockFile, `${child.pid} ${ticks}@${readlinkSync(`/proc/${child.pid}/ns/pid`)}\n`);
-  t.throws(() => StateDirectory.open(path), { message: /^another tswarmd \(process \d+\) is using/ });
-  t.true(existsSync(lockFile));
-});
-
-test("a zombie daemon does not hold the lock", async (t) => {
-  const { path, lockFile } = folder(t);
-  // The shell execs a program that does not reap its children, like PID 1 in many containers.
-  const parent = spawn("sh", ["-c", "sleep 600 & echo $!; exec sleep 600"], { stdio: ["ignore", "pipe", "inherit"] });
-  t.teardown(() => parent.kill("SIGKILL"));
-  const [line] = (await once(parent.stdout, "data")) as [Buffer];
-  const pid = Number(line);
-  const stat = () => readFileSync(`/proc/${pid}/stat`, "utf8").split(" ");
-  writeFileSync(lockFile, `${pid} ${stat()[21]}@${readlinkSync(`/proc/${pid}/ns/pid`)}\n`);
-  while (readFileSync(`/proc/${parent.pid}/comm`, "utf8") !== "sleep\n")
-    await new Promise((wake) => setImmediate(wake));
-  process.kill(pid, "SIGKILL");
-  await until("the process is a zombie", () => stat()[2] === "Z");
   t.notThrows(() => StateDirectory.open(path).unlock());
+});
+
+test("the lock file has the word that a keeper of 0.7.0 looks for", (t) => {
+  const { path, lockFile } = folder(t);
+  const state = StateDirectory.open(path);
+  t.teardown(() => state.unlock());
+  t.is(readFileSync(lockFile, "utf8"), `${process.pid} takes-sockets\n`);
 });
 
 test("an error names the folder that cannot be created or written", (t) => {

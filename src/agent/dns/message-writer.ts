@@ -43,7 +43,7 @@ export function encodeMessage(message: DnsMessage): Buffer {
   return bytes;
 }
 
-export function encodeQuestion(question: Question): Buffer {
+function encodeQuestion(question: Question): Buffer {
   return Buffer.concat([encodeName(question.name), uint16(question.type), uint16(question.class)]);
 }
 

@@ -16,7 +16,7 @@ import type { ClusterView } from "../cluster-view.js";
 import { answeredAddresses } from "./answered-addresses.js";
 import { RCODE, RESOLVER_ADDRESS, TYPE } from "./constants.js";
 import { Forwarder, type ForwarderStats } from "./forwarder.js";
-import { SocketKeeper, type SocketKeeperOptions } from "./keeper/socket-keeper.js";
+import { SocketKeeper } from "./keeper/socket-keeper.js";
 import { isWorthRemembering, ListedNames, type NameEnforcer } from "./listed-names.js";
 import { type LookUp, MissedNames, type QuerySource } from "./missed-names.js";
 import { nameKey } from "./name.js";
@@ -46,8 +46,8 @@ export interface NameServerOptions {
   readonly balancesIpv6?: boolean;
   /** The path of the host's own resolver settings. */
   readonly resolvConfPath?: string;
-  /** The node's folders. With them, the sockets stay open for the next name server when this one stops or dies. */
-  readonly folders?: Omit<SocketKeeperOptions, "log">;
+  /** The node's run folder. With it, the sockets stay open for the next name server when this one stops or dies. */
+  readonly runDir?: string;
   /** Without it, the names in a list of destinations open nothing. */
   readonly listedNames?: NameEnforcer;
   readonly log: Log;
@@ -91,7 +91,7 @@ export class NameServer {
   readonly #ambiguous = new MissedNames();
   readonly #resolvConf: ResolvConfFile;
   readonly #options: Required<
-    Omit<NameServerOptions, "directory" | "folders" | "listedNames" | "exchange" | "upstreamTimeoutMs">
+    Omit<NameServerOptions, "directory" | "runDir" | "listedNames" | "exchange" | "upstreamTimeoutMs">
   >;
   readonly #zones: ZoneTable;
   readonly #forwarder: Forwarder;
@@ -124,9 +124,9 @@ export class NameServer {
       log: options.log,
       ...(options.upstreamTimeoutMs === undefined ? {} : { timeoutMs: options.upstreamTimeoutMs }),
     });
-    const { directory, folders, log } = options;
+    const { directory, runDir, log } = options;
     this.#listed = options.listedNames && new ListedNames(options.listedNames, log);
-    this.#keeper = folders && new SocketKeeper({ ...folders, log });
+    this.#keeper = runDir === undefined ? undefined : new SocketKeeper({ runDir, log });
     this.#zones.reconcile(directory.view());
     this.#unsubscribe = directory.onChange((update) => this.#zones.apply(update, directory.view()));
   }

@@ -23,7 +23,7 @@ import { encodeRecordData } from "./record-data.js";
 import type { RecordSet } from "./record-set.js";
 
 /** The UDP size that this resolver accepts: it crosses the Internet without fragmentation. */
-export const OWN_UDP_BYTES = 1232;
+const OWN_UDP_BYTES = 1232;
 
 /** Draws a random number. @returns an integer of 0 … below - 1 */
 export type RandomIndex = (below: number) => number;

@@ -172,7 +172,7 @@ export class SandboxNames {
     return zone.lookupOwn(key, own, this.#task) ?? zone.lookupAmong(key, own);
   }
 
-  /** Rows of earlier releases and of Docker name no stack. But a stack's service is called STACK_NAME, and has NAME as an alias. */
+  /** Rows name no stack, since Docker's could not. But a stack's service is called STACK_NAME, and has NAME as an alias. */
   #isOfStack({ name, aliases }: ServiceRow): boolean {
     const { stack } = this.#task;
     return stack !== undefined && aliases.some((alias) => name === `${stack}_${alias}`);

@@ -28,7 +28,7 @@ import { nameKey } from "./name.js";
 import { isAddress, type NameRecords, NO_ADDRESSES, type RecordSet, recordSet } from "./record-set.js";
 
 /** The TTL of a service's virtual address, which is long because the address never changes. Docker uses the same value. */
-export const SERVICE_TTL_SECONDS = 600;
+const SERVICE_TTL_SECONDS = 600;
 /** The TTL of task addresses, which is short because tasks come and go while clients cache the answer. */
 export const TASK_TTL_SECONDS = 5;
 

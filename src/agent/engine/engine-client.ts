@@ -201,7 +201,7 @@ export class EngineClient {
     const path = this.socketPath;
     if (error.code === "EACCES")
       return new EngineError(`permission denied for the Docker Engine's socket ${path}`, NO_ANSWER);
-    // An engine removes its socket when it stops. Older managers look for "does not run" and "does not answer".
+    // An engine removes its socket when it stops.
     const isStopped = error.code === "ECONNREFUSED" || error.code === "ENOENT";
     const what = isStopped ? "does not run: start it" : `does not answer: ${error.message}`;
     return new EngineError(`the Docker Engine at ${path} ${what}`, NO_ANSWER, false, { reason: "outside" });

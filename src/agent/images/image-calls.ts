@@ -40,7 +40,7 @@ export function namedImagesCall(
       const { code, details, message } = error as ServiceError;
       throw new Error(
         code === status.UNIMPLEMENTED
-          ? "a manager runs an older tswarm; upgrade the managers"
+          ? "a manager runs Docker Swarm, which cannot say which images the cluster needs"
           : plainConnectionError(details || message),
       );
     } finally {

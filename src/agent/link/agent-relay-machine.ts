@@ -81,6 +81,7 @@ export class AgentRelayMachine {
     this.#isComplete = false;
     this.#hasNamedDockerNodes = false;
     this.rows.revision = 0;
+    // COMPAT(0.7.0): its leader sends calls, traffic queries and routes only to an agent that names these.
     const abilities = { takesCalls: true, countsTraffic: true, runsProxy: true };
     return {
       ...NOTHING,

@@ -69,7 +69,7 @@ export interface FileSourceOptions {
 }
 
 /** Reads one output stream of one task from its file. */
-export class FileSource implements LogSource {
+class FileSource implements LogSource {
   readonly #options: FileSourceOptions;
   #reader: OutputReader | undefined;
   #unsubscribe: () => void = () => {};

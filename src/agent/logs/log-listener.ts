@@ -1,6 +1,6 @@
 /** Listens for log subscriptions at the manager that the node has its session with, and serves those that concern this node. */
 
-import { type Client, type ServiceError, status } from "@grpc/grpc-js";
+import type { Client } from "@grpc/grpc-js";
 import { DispatcherService } from "../../api/generated/docker/swarmkit/v1/dispatcher.js";
 import { LogBrokerService, type SubscriptionMessage } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
@@ -38,8 +38,6 @@ const MAX_SUBSCRIPTIONS = 64;
 const STABLE_MS = 5000;
 /** The jitter that is added to each reconnection, so that the nodes do not all reconnect at once when a leader is lost. */
 const JITTER_MS = 1000;
-/** The retry interval for a manager without a log broker. It is long because only an upgrade of the manager changes the answer. */
-const UNIMPLEMENTED_RETRY_MS = 600_000;
 
 /** How long a move waits for the manager that it leaves, which may be dead. */
 const MOVE_TIMEOUT_MS = 3000;
@@ -90,7 +88,6 @@ export class LogListener {
       const begunMs = clock.steady();
       const failure = await this.#listenOnce(this.#move.signal).catch((error: Error) => error);
       if (this.#stop.signal.aborted) return;
-      const isUnimplemented = (failure as Partial<ServiceError>).code === status.UNIMPLEMENTED;
       attempt = clock.steady() - begunMs > STABLE_MS ? 0 : attempt + 1;
       if (attempt === WARN_AFTER_FAILURES) {
         const effect = `"tsctl service logs" cannot show the tasks of this node`;
@@ -99,7 +96,7 @@ export class LogListener {
         log(line.replace(/(?<=tswarmd keeps trying); .*/, ""), "warning");
       }
       // After a move the next attempt follows at once; otherwise it waits for a random time.
-      const pauseMs = isUnimplemented ? UNIMPLEMENTED_RETRY_MS : backOffMs(attempt, random()) + random() * JITTER_MS;
+      const pauseMs = backOffMs(attempt, random()) + random() * JITTER_MS;
       if (!this.#move.signal.aborted) await clock.pause(pauseMs, this.#move.signal);
     }
   }

@@ -58,7 +58,6 @@ const ACTIVATE_DEADLINE_MS = 1000;
 const DRAIN_DEADLINE_MS = 5000;
 
 export class AgentNetwork implements TaskNetwork {
-  protected readonly readTask = readTask;
   readonly routeChecks: RouteChecks | undefined;
   readonly #options: AgentNetworkOptions;
   readonly #records: TaskRecords;
@@ -172,7 +171,7 @@ export class AgentNetwork implements TaskNetwork {
   async connect(assigned: Task, hostname = this.#tasks.get(assigned.id)?.task.hostname): Promise<TaskSandbox> {
     const { namespacePath, expand } = this.#options;
     const task = expand(assigned);
-    const { task: read, networks } = this.readTask(task, hostname);
+    const { task: read, networks } = readTask(task, hostname);
     const known = this.#tasks.get(read.id);
     // The worker's record of an adopted task may be older than its last change of a list.
     const local = known && hasLists(known.task) ? withLists(read, known.task) : read;

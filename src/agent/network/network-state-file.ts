@@ -21,28 +21,20 @@ export interface LocalNetworkState {
   readonly tasks: readonly StoredTask[];
   readonly networks: readonly NetworkFacts[];
   readonly ingress?: IngressFacts;
-  /** The revision of the newest row that the node has published; absent in files of earlier versions. */
+  /** The revision of the newest row that the node has published; absent in the files of early releases. */
   readonly revision?: number;
   /** What the checks have said, by task id; absent while they have said nothing. */
   readonly standings?: Readonly<Record<string, Standing>>;
 }
 
-/** Restricted ports are saved apart, because an earlier release would open those in `hostPorts` on all addresses. */
+/** A file of 0.7.0 or earlier has the restricted ports apart from `hostPorts`. */
 type SavedTask = StoredTask & { readonly restrictedHostPorts?: LocalTask["hostPorts"] };
-
-function toSaved(stored: StoredTask): SavedTask {
-  const { task } = stored;
-  const restrictedHostPorts = task.hostPorts.filter(({ addresses }) => addresses);
-  if (restrictedHostPorts.length === 0) return stored;
-  const hostPorts = task.hostPorts.filter(({ addresses }) => !addresses);
-  return { ...stored, task: { ...task, hostPorts }, restrictedHostPorts };
-}
 
 /** The file is written for each change of one task, so the others are not converted again. */
 const texts = new WeakMap<StoredTask, string>();
 
 function textOf(stored: StoredTask): string {
-  if (!texts.has(stored)) texts.set(stored, JSON.stringify(toSaved(stored)));
+  if (!texts.has(stored)) texts.set(stored, JSON.stringify(stored));
   return texts.get(stored)!;
 }
 
@@ -55,7 +47,7 @@ function fromSaved({ restrictedHostPorts, ...stored }: SavedTask): StoredTask {
 
 type SavedState = LocalNetworkState & { readonly knowsHandOvers?: boolean };
 
-/** An earlier release has not noted which tasks administer their networks. Each may, until the agent has adopted it and read its rights. */
+/** The files of early releases do not say which tasks administer their networks. Each may, until the agent has adopted it and read its rights. */
 function handedOver(stored: StoredTask): StoredTask {
   return { ...stored, task: { ...stored.task, isHandedOver: true } };
 }

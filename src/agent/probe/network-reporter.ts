@@ -105,7 +105,7 @@ function pathLosses({ paths }: MembersView): PathLoss[] {
 }
 
 /** Returns the nodes whose tunnels have answered for a while, in which gossip has not heard of them. The function is pure. */
-export function missingMembers({ problem, members, paths }: MembersView): string[] {
+function missingMembers({ problem, members, paths }: MembersView): string[] {
   if (problem !== undefined) return [];
   const heard = new Set(
     members.flatMap((one) => (one.state === "alive" || one.ageMs < GOSSIP_GRACE_MS ? one.name : [])),

@@ -189,7 +189,7 @@ export interface TaskController {
   readonly resolvConfPath?: string;
   /** Starts the command in the sandbox, or adopts a task that is already running, as after a restart of the agent. @throws TaskError */
   start(sandbox: TaskSandbox): Promise<StartedTask>;
-  /** Whether an older agent has created the task without the files of its project. */
+  /** Whether 0.4.0 or earlier has created the task without the files of its project. */
   lacksFiles?(): boolean;
   /** Starts watching the running task's health; returns undefined when the task has no health check. */
   health?(options: HealthOptions): HealthMonitor | undefined;

@@ -38,7 +38,7 @@ export interface StreamHandlers<T> {
 }
 
 export interface SessionHandlers extends StreamHandlers<SessionMessage> {
-  /** Called with the cluster's choice of a load balancer. SwarmKit's managers and earlier releases send none. */
+  /** Called with the cluster's choice of a load balancer. SwarmKit's managers send none. */
   readonly loadBalancer?: ((choice: string) => void) | undefined;
   /** Called with the cluster's level before each message. Docker's managers tell none. */
   readonly level?: ((level: number) => void) | undefined;

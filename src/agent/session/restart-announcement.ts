@@ -21,9 +21,7 @@ export async function announceRestart(connect: () => BrokerConnection): Promise<
       return;
     } catch (error) {
       if ((error as { code?: status }).code === status.UNIMPLEMENTED)
-        throw new Error(
-          "the leader runs Docker Swarm or an older tswarm, which does not support restart announcements",
-        );
+        throw new Error("the leader runs Docker Swarm, which does not support restart announcements");
       if (performance.now() >= endMs) throw error;
     } finally {
       release();

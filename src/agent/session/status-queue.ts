@@ -14,14 +14,14 @@ export interface StatusUpdate {
 export type StatusBatch = readonly StatusUpdate[];
 
 /** How long the statuses of a burst are collected into one batch. It trades fewer calls against the delay until a manager learns of a change. */
-export const STATUS_BATCH_DELAY_MS = 15;
+const STATUS_BATCH_DELAY_MS = 15;
 /** A status that follows an idle period of this length is not part of a burst, so it is sent at once: batching would only add latency. */
 export const QUIET_MS = 100;
 /**
  * How long a task may prepare before that alone is reported. Most tasks are ready sooner, which saves the managers a write. Later states are never
  * held back: the managers must know that a task has begun to start.
  */
-export const PREPARING_DELAY_MS = 500;
+const PREPARING_DELAY_MS = 500;
 /** The limit on statuses in one call, which bounds the size of the message and the work of resending a rejected batch one by one. */
 const MAX_BATCH = 1000;
 

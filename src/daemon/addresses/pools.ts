@@ -95,8 +95,8 @@ export interface ChosenPools {
 }
 
 /**
- * Chooses the pools and the sizes of subnets. The cluster stores them as if they were given, so every manager, also an
- * older one or Docker's, allocates by them. A pool of /16 keeps subnets of /24, or it would hold only 60 networks.
+ * Chooses the pools and the sizes of subnets. The cluster stores them as if they were given, so every manager, also
+ * Docker's, allocates by them. A pool of /16 keeps subnets of /24, or it would hold only 60 networks.
  * @param routes as for {@link freePool}
  * @param gatewaySubnet is avoided too, if that is possible
  */

@@ -30,7 +30,7 @@ export function taskPolicy(
  * @returns why the task must not run here; undefined when it may
  * @throws Error when the volumes cannot be looked up at present
  */
-export async function checkHostAccess(task: Task, volumes: Pick<NodeVolumes, "list">): Promise<string | undefined> {
+async function checkHostAccess(task: Task, volumes: Pick<NodeVolumes, "list">): Promise<string | undefined> {
   const asked = hostAccessOf(task);
   if (asked !== undefined) return hostAccessRefusal(asked);
   for (const { source } of readWorkload(task.spec).settings.mounts.filter(isVolume)) {

@@ -102,8 +102,7 @@ async function askInTurn(
       const { code, details } = error as Partial<ServiceError>;
       if (error instanceof StatusError || code === undefined) throw error;
       if (PERMANENT_CODES.has(code)) throw new StatusError(code, details ?? "");
-      const reason =
-        code === status.UNIMPLEMENTED ? "this manager or the leader runs Docker or an earlier release" : details;
+      const reason = code === status.UNIMPLEMENTED ? "this manager or the leader runs Docker" : details;
       reasons.push(`${endpoint.address}: ${reason}`);
     }
   }

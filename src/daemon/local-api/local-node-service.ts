@@ -34,10 +34,10 @@ export interface LocalNodeHost {
   init(request: InitClusterRequest): Promise<InitClusterResponse>;
   join(request: JoinRequest): Promise<JoinResponse>;
   leave(isForced: boolean): Promise<void>;
-  volumeNames?(): Promise<readonly string[]>;
-  gateway?(): Promise<GatewayStatus>;
+  volumeNames(): Promise<readonly string[]>;
+  gateway(): Promise<GatewayStatus>;
   /** @param chosen undefined to let the node find a subnet */
-  setGateway?(chosen: string | undefined): Promise<void>;
+  setGateway(chosen: string | undefined): Promise<void>;
   /** The tasks of this node; undefined while it is in no cluster. */
   readonly tasks: LocalTasks | undefined;
 }
@@ -49,17 +49,15 @@ export function localNodeService(host: LocalNodeHost, log: Log) {
     init: unary((request: InitClusterRequest) => withStatusErrors(host.init(request)), log),
     join: unary((request: JoinRequest) => withStatusErrors(host.join(request)), log),
     leave: unary(async ({ force }: LeaveClusterRequest) => {
-      const names = (await host.volumeNames?.()) ?? [];
+      const names = await host.volumeNames();
       await withStatusErrors(host.leave(force));
       return { leftVolumes: { names } };
     }, log),
-    ...(host.gateway && { getGateway: unary(() => withStatusErrors(host.gateway!()), log) }),
-    ...(host.setGateway && {
-      setGateway: unary(
-        ({ subnet }: SetGatewayRequest) => withStatusErrors(host.setGateway!(subnet).then(() => ({}))),
-        log,
-      ),
-    }),
+    getGateway: unary(() => withStatusErrors(host.gateway()), log),
+    setGateway: unary(
+      ({ subnet }: SetGatewayRequest) => withStatusErrors(host.setGateway(subnet).then(() => ({}))),
+      log,
+    ),
     stopTask: unary(async ({ taskId, kill }: StopTaskRequest) => {
       if (!host.tasks) throw notFound(`task ${taskId} is not on this node`);
       await withStatusErrors(host.tasks.stop(taskId, kill));

@@ -21,7 +21,7 @@ const GROUP_MODE = 0o660;
 const CLOSE_TIMEOUT_MS = 1000;
 
 /** Thrown when another daemon listens on the socket or when it cannot be created, with a message of one line. */
-export class LocalServerError extends Error {
+class LocalServerError extends Error {
   override readonly name = "LocalServerError";
 }
 

@@ -32,7 +32,7 @@ export function localImageNeedsService(node: AskingNode, log: Log): LocalService
   return localService(LocalImageNeedsService, { listNamed }, log);
 }
 
-/** @param nothing the answer in no cluster, and under a leader of an earlier release */
+/** @param nothing the answer in no cluster, and under Docker's leader */
 function relay<Request, Response>(
   node: AskingNode,
   log: Log,

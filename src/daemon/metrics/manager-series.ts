@@ -1,5 +1,4 @@
 /** The series that come from the manager on this host. */
-import { type ServiceError, status as Status } from "@grpc/grpc-js";
 import {
   ManagerState,
   type ManagerStatusResponse,
@@ -31,11 +30,7 @@ const OUTSIDE_RAFT = [ManagerState.MANAGER_LOCKED, ManagerState.MANAGER_STARTING
 export async function askStore(manager: MetricsSources["manager"]): Promise<StoreReport> {
   // A manager that is starting or locked has a status but no objects yet.
   const counts = await manager.countObjects().catch(() => []);
-  const text = await manager.metrics?.().catch((error: ServiceError) => {
-    // During an upgrade the manager may still be that of an earlier release.
-    if (error.code !== Status.UNIMPLEMENTED) throw error;
-  });
-  return { counts, text: text ?? "" };
+  return { counts, text: await manager.metrics() };
 }
 
 /** @param status undefined when the manager has not answered */

@@ -17,7 +17,7 @@ export interface MetricsSources {
     status(): Promise<ManagerStatusResponse | undefined>;
     countObjects(): Promise<readonly ObjectCount[]>;
     /** Returns the manager's own metrics in Prometheus' text format. */
-    metrics?(): Promise<string>;
+    metrics(): Promise<string>;
   };
   certificates?(): Certificates;
   /** Returns the node's agent; undefined while none runs. */

@@ -9,21 +9,23 @@ import {
   mkdirSync,
   openSync,
   readFileSync,
-  readlinkSync,
   rmSync,
   statSync,
   writeSync,
 } from "node:fs";
 import { join } from "node:path";
 import { tryLock } from "../../../native-bindings/libc.js";
-import { LOCK_FILE, TAKES_SOCKETS } from "../../agent/dns/keeper/protocol.js";
 
-export class StateDirectoryError extends Error {
+class StateDirectoryError extends Error {
   override readonly name = "StateDirectoryError";
 }
 
 /** Thrown while another process has the lock. */
 export class StateDirectoryBusyError extends StateDirectoryError {}
+
+export const LOCK_FILE = "tswarmd.pid";
+/** COMPAT(0.7.0): its keeper of the resolvers' sockets outlives an upgrade, and closes them unless the lock file has this word. */
+const TAKES_SOCKETS = "takes-sockets";
 
 export const MANAGER_FOLDER = "manager";
 export const CERTIFICATES_FOLDER = "certificates";
@@ -83,16 +85,14 @@ export class StateDirectory {
 }
 
 /**
- * Locks the folder. The kernel releases the lock when its holder exits, however that happens. The file's content is for people, for the
- * first release, which took the file itself for the lock, and for the keeper of the resolvers' sockets.
+ * Locks the folder. The kernel releases the lock when its holder exits, however that happens. The file begins with the holder's process id.
  * @returns the open file, which holds the lock until it is closed
  */
 function lock(path: string, lockFile: string): number {
   for (let attempt = 0; attempt < 10; attempt++) {
     const file = openLock(path, lockFile);
-    const isFree = tryLock(file);
-    const [pid = "", started = ""] = readFileSync(file, "utf8").trim().split(" ");
-    if (!isFree || isFirstRelease(pid, started)) {
+    if (!tryLock(file)) {
+      const [pid] = readFileSync(file, "utf8").trim().split(" ");
       closeSync(file);
       throw new StateDirectoryBusyError(
         `another tswarmd (process ${pid}) is using the state directory ${path}; only one tswarmd can use the directory at a time, so stop the other one first`,
@@ -101,7 +101,7 @@ function lock(path: string, lockFile: string): number {
     // The lock's last holder may have removed the file meanwhile.
     if (fstatSync(file).ino === statSync(lockFile, { throwIfNoEntry: false })?.ino) {
       ftruncateSync(file);
-      writeSync(file, `${process.pid} ${startTime(process.pid)} ${TAKES_SOCKETS}\n`, 0);
+      writeSync(file, `${process.pid} ${TAKES_SOCKETS}\n`, 0);
       return file;
     }
     closeSync(file);
@@ -116,32 +116,6 @@ function openLock(path: string, lockFile: string): number {
     return openSync(lockFile, constants.O_RDWR | constants.O_CREAT, 0o600);
   } catch (error) {
     throw new StateDirectoryError(`cannot write to the state directory ${path}: ${(error as Error).message}`);
-  }
-}
-
-/**
- * Whether a tswarmd of the first release, which does not lock its file, is running. Its pid alone does not tell, since it may belong to
- * another process by now.
- */
-function isFirstRelease(pid: string, started: string): boolean {
-  return /^\d+$/.test(pid) && Number(pid) !== process.pid && started !== "" && startTime(Number(pid)) === started;
-}
-
-/**
- * Returns a process's start time in clock ticks since boot, with its pid namespace. This distinguishes it from a later process with the
- * same pid.
- * @returns undefined for a process that does not exist, or whose namespace this process may not read, which is never the case for a tswarmd
- */
-function startTime(pid: number): string | undefined {
-  try {
-    const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
-    const [state, ...fields] = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
-    // In a container whose init process does not reap orphans, a daemon that was killed remains a zombie for good.
-    if (state === "Z") return undefined;
-    return `${fields[18]}@${readlinkSync(`/proc/${pid}/ns/pid`)}`;
-  } catch (error) {
-    if (["ENOENT", "ESRCH", "EACCES"].includes((error as NodeJS.ErrnoException).code ?? "")) return undefined;
-    throw error;
   }
 }
 

@@ -154,6 +154,6 @@ export function recordLogMatch(raft: RaftState, index: number): void {
 }
 
 /** Whether a candidate has the entries that this member has lost. */
-export function coversLostEntries({ lost }: RaftState, { index, logTerm }: Message): boolean {
+function coversLostEntries({ lost }: RaftState, { index, logTerm }: Message): boolean {
   return lost === undefined || logTerm > lost.term || (logTerm === lost.term && index >= lost.index);
 }

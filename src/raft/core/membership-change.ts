@@ -48,7 +48,7 @@ export function decodeChange(entry: Entry): MembershipChange | undefined {
 }
 
 /** Whether a change leaves the joint configuration, which is what an empty change does. */
-export function leavesJoint(change: ConfChangeV2): boolean {
+function leavesJoint(change: ConfChangeV2): boolean {
   return change.transition === ConfChangeTransition.ConfChangeTransitionAuto && change.changes.length === 0;
 }
 

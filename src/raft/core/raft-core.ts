@@ -192,7 +192,7 @@ export function statusOf(raft: RaftState): MachineStatus {
   };
 }
 
-export function switchToMembership(raft: RaftState, membership: Membership): void {
+function switchToMembership(raft: RaftState, membership: Membership): void {
   raft.membership = membership;
   if (raft.role === "follower") return;
   if (!isVoter(membership, raft.id)) {

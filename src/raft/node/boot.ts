@@ -155,7 +155,7 @@ export function encodeIdentity({ id, members, removed }: Identity): Uint8Array {
   return JoinResponse.encode({ raftId: id, members, removedMembers: removed }).finish();
 }
 
-export function decodeIdentity(bytes: Uint8Array): Identity {
+function decodeIdentity(bytes: Uint8Array): Identity {
   const { raftId, members, removedMembers } = JoinResponse.decode(bytes);
   return { id: raftId, members, removed: removedMembers };
 }

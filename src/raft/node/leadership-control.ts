@@ -18,7 +18,7 @@ import type { RaftSettings } from "./settings.js";
  * Detects a leader that cannot commit anything although its peers hear it. No member notices this fault, so the leader transfers
  * leadership. An applied entry is both committed and on this member's disk, so this also detects a disk that hangs.
  */
-export class LeaderStallDetector {
+class LeaderStallDetector {
   #stalledTicks = 0;
   #ticksSinceTransfer = Number.POSITIVE_INFINITY;
   #applied = 0;
@@ -44,10 +44,7 @@ export class LeaderStallDetector {
 }
 
 /** Transfers leadership away from a leader that makes no progress. */
-export function transferStalledLeadership(
-  transfer: () => Promise<unknown>,
-  log: RaftNodeOptions<unknown>["log"],
-): void {
+function transferStalledLeadership(transfer: () => Promise<unknown>, log: RaftNodeOptions<unknown>["log"]): void {
   log("raft: this member cannot reach its peers: transferring leadership", "warning");
   transfer().catch((error: unknown) => log(`raft: leadership transfer failed: ${(error as Error).message}`, "warning"));
 }

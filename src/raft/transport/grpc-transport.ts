@@ -11,7 +11,7 @@ import { batchHead } from "./batch-writer.js";
 import { DEFAULT_LIMITS, type TransportLimits } from "./limits.js";
 import { Peer, type PeerSettings } from "./peer.js";
 import { SnapshotSender } from "./snapshot-sender.js";
-import type { PeerStatus, Transport, TransportFactory, TransportHandler } from "./transport.js";
+import type { PeerStatus, Transport, TransportHandler } from "./transport.js";
 
 /**
  * The length of the random id that distinguishes the runs of a member. It is short, as every batch has it; 48 bits make a collision between two
@@ -29,13 +29,6 @@ export interface GrpcTransportOptions {
   readonly clock?: TimerClock;
   /** Returns a random number in [0, 1). */
   readonly random?: () => number;
-}
-
-export function grpcTransport(
-  options: GrpcTransportOptions,
-): TransportFactory &
-  ((self: { readonly id: MemberId; readonly address: string }, handler: TransportHandler) => GrpcTransport) {
-  return (self, handler) => new GrpcTransport(self, handler, options);
 }
 
 export class GrpcTransport implements Transport {

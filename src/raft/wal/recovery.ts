@@ -96,7 +96,7 @@ export async function recoverLog(
 }
 
 /** Returns the segments among the files, in sequence. @throws LogDamagedError when two have the same sequence number */
-export function segmentsAmong(names: readonly string[]): SegmentFile[] {
+function segmentsAmong(names: readonly string[]): SegmentFile[] {
   const all = names
     .flatMap((name) => {
       const parsed = parseSegmentName(name);

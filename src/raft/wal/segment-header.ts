@@ -31,7 +31,7 @@ const VERSION = 1;
 const KEY_ID_BYTES = 16;
 const OFFSET = { version: 8, sealedBytes: 12, sequence: 16, salt: 24, keyId: 40, sealed: 56 } as const;
 const CRC_BYTES = 4;
-export const DIGEST_BYTES = 32;
+const DIGEST_BYTES = 32;
 /** The nonce of the header. It has kind 1, because records have nonces of kind 0. */
 const HEADER_NONCE = counterNonce(0, 1);
 

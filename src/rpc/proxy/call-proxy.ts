@@ -1,13 +1,5 @@
 /** Forwards calls to another manager as they came, in bytes, whatever the method. */
-import {
-  type Client,
-  type Metadata,
-  type ServerDuplexStream,
-  type ServiceDefinition,
-  status,
-  type UntypedHandleCall,
-  type UntypedServiceImplementation,
-} from "@grpc/grpc-js";
+import { type Client, type Metadata, type ServerDuplexStream, status, type UntypedHandleCall } from "@grpc/grpc-js";
 import { stackOf } from "../../log/stack-trace.js";
 import { type CallContext, contextOf, type DefectLog } from "../server-call.js";
 import { StatusError } from "../status-error.js";
@@ -100,23 +92,3 @@ export class CallProxy {
 }
 
 const same = (bytes: Buffer): Buffer => bytes;
-
-/**
- * Returns handlers that forward methods of a service.
- * @param definition the service's own definition; the handlers have to be registered with its `rawDefinition`
- * @param methods names as in the definition; undefined for all methods
- */
-export function proxyMethods(
-  definition: ServiceDefinition,
-  methods: readonly string[] | undefined,
-  proxy: CallProxy,
-): UntypedServiceImplementation {
-  const known = definition as Record<string, Method>;
-  return Object.fromEntries(
-    (methods ?? Object.keys(known)).map((name) => {
-      const method = known[name];
-      if (!method) throw new Error(`the service has no method ${name}`);
-      return [name, proxy.handler(method)];
-    }),
-  );
-}

@@ -57,7 +57,7 @@ export function wasForwarded({ metadata }: CallContext): boolean {
 
 /**
  * Returns the author that a manager has passed on with a call of its own. It travels under one of SwarmKit's keys, without the mark that would make
- * it a node's id. Managers of earlier releases remove that key from what they forward, whereas they would pass on a new key that a client has set.
+ * it a node's id. A manager removes that key from what it forwards, so a client cannot set it.
  */
 export function forwardedAuthor({ metadata }: CallContext): unknown {
   return metadata.get(FORWARDED.mark).length > 0 ? undefined : metadata.get(FORWARDED.nodeId)[0];

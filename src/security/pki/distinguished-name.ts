@@ -76,13 +76,13 @@ export const ORGANIZATIONAL_UNIT = {
 
 /**
  * The unit of a certificate that a manager has signed for itself, because its own has expired. It counts only for a
- * member of Raft. Docker and earlier releases do not know the unit, so they refuse such a certificate.
+ * member of Raft. Docker does not know the unit, so it refuses such a certificate.
  */
 export const INTERIM_UNIT = "swarm-manager-interim";
 
 /** The organizational units of people's certificates. They are not nodes; a manager lets them either read or also change the cluster. */
 export const CLIENT_UNIT = { full: "swarm-client", readOnly: "swarm-reader" } as const;
-/** The unit of a client certificate that may only deploy images. No earlier release knows it, so each refuses such a certificate. */
+/** The unit of a client certificate that may only deploy images. Docker does not know it, and so refuses such a certificate. */
 export const LIMITED_UNIT = "swarm-pipeline";
 
 /** The common name of a root, and a name of every manager's server. */

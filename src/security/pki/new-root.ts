@@ -14,7 +14,7 @@ import { AlgorithmError, readPublicKey } from "./signature-algorithm.js";
  * The shortest time that a new root must be valid for. A year covers several lifetimes of node certificates (90 days by default), which cannot
  * outlive their root.
  */
-export const MIN_ROOT_VALIDITY_MS = 365 * 86_400_000;
+const MIN_ROOT_VALIDITY_MS = 365 * 86_400_000;
 /** The identifier of that extension (RFC 5280 §4.2.1.10). */
 const NAME_CONSTRAINTS = "2.5.29.30";
 

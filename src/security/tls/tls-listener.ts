@@ -41,7 +41,7 @@ export interface ListenerTimeouts {
  * A handshake has time to wait in the admission queue, and an anonymous client to join, while idle clients soon release their quota. The lifetime
  * of tickets trades cheap reconnects against how long a verified chain is relied on.
  */
-export const DEFAULT_LISTENER_TIMES: ListenerTimeouts = {
+const DEFAULT_LISTENER_TIMES: ListenerTimeouts = {
   handshakeMs: 10_000,
   anonymousMs: 60_000,
   ticketMs: 3_600_000,

@@ -40,7 +40,7 @@ export function readMeta(reader: MessageReader): Meta {
 
 let lastVersion: Version = Object.freeze({ index: 0 });
 
-export function readVersion(reader: MessageReader): Version {
+function readVersion(reader: MessageReader): Version {
   const end = reader.endOfMessage();
   let index = 0;
   while (reader.pos < end) {

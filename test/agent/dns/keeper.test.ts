@@ -1,6 +1,6 @@
 /** Tests the process that keeps the resolvers' sockets open between two name servers. test/cluster/names-restart.test.ts does it with daemons. */
 import { once } from "node:events";
-import { mkdtempSync, readdirSync, readlinkSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readdirSync, readlinkSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { ExecutionContext } from "ava";
@@ -8,13 +8,12 @@ import { connectTcp, openNamespace, openUdpSocket } from "../../../netns/index.j
 import { commandLine, killIfThere } from "../../../scripts/fabric/host-processes.js";
 import { until } from "../../../scripts/fabric/poll.js";
 import { DNS_PORT, RESOLVER_ADDRESS } from "../../../src/agent/dns/constants.js";
-import { keeperPath, LOCK_FILE } from "../../../src/agent/dns/keeper/protocol.js";
+import { keeperPath } from "../../../src/agent/dns/keeper/protocol.js";
 import { endKeeper } from "../../../src/agent/dns/keeper/socket-keeper.js";
 import { parseMessage } from "../../../src/agent/dns/message-reader.js";
 import { encodeMessage } from "../../../src/agent/dns/message-writer.js";
 import { frame } from "../../../src/agent/dns/tcp-framing.js";
 import { attempt } from "../../../src/async/attempt.js";
-import { StateDirectory } from "../../../src/daemon/state/state-directory.js";
 import { kernelTest } from "../../kernel/kernel-test.js";
 import { IS_SOAK } from "../../soak.js";
 import { address } from "./fake-upstream.js";
@@ -37,17 +36,15 @@ interface Bed {
 /** Starts a name server with a keeper and the sandbox t1. */
 async function start(t: ExecutionContext): Promise<Bed> {
   const folder = mkdtempSync(join(tmpdir(), "tswarm-keeper-"));
-  const state = StateDirectory.open(folder);
   const keepers = () =>
     readdirSync("/proc")
       .map(Number)
       .filter((pid) => pid > 0 && commandLine(pid).includes(keeperPath(folder)));
   t.teardown(() => {
     for (const pid of keepers()) killIfThere(pid);
-    state.unlock();
     rmSync(folder, { recursive: true });
   });
-  const host = await DnsHost.make(t, { folders: { runDir: folder, stateDir: folder } });
+  const host = await DnsHost.make(t, { runDir: folder });
   const untilKept = async (sandboxes: number, before?: number) => {
     // Its other sockets are the listener, the connection and the standard error.
     const isReady = (pid: number) => pid !== before && socketsOf(pid) === 2 * sandboxes + 3;
@@ -133,14 +130,6 @@ kernelTest.serial("nothing is kept of a sandbox that is removed, or of a node th
   await host.order({ do: "stop" });
   await endKeeper(folder);
   await until("the keeper is gone", async () => keepers().length === 0 && (await isPortFree(removed)));
-});
-
-kernelTest.serial("the ports are freed for a daemon of an earlier release", { needs }, async (t) => {
-  const { host, folder, box } = await start(t);
-  await host.order({ do: "stop" });
-  t.false(await isPortFree(box));
-  writeFileSync(join(folder, LOCK_FILE), "1 99@pid:[4026531836]\n");
-  await until("the port is free", () => isPortFree(box), { limitMs: 10_000 });
 });
 
 if (IS_SOAK) {

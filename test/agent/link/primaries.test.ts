@@ -31,7 +31,7 @@ const STATES: readonly (readonly [readonly Readiness[], running: EndpointState, 
 ];
 
 for (const [told, running, stopping] of STATES) {
-  test(`a task that was ${told.join(", then ")} has the state that an earlier release needs`, (t) => {
+  test(`a task that was ${told.join(", then ")} has a state that tells which traffic it gets`, (t) => {
     const own = new OwnRotation(() => [], Date.now);
     for (const readiness of told) t.true(own.set(TASK, readiness));
     const rows = [CONNECTED, ACTIVE, DRAINING].map((state) => rotatedRow(endpoint({ id: "a", state }), own.of("a")));

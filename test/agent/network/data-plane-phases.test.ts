@@ -43,7 +43,14 @@ function planeOver(t: ExecutionContext) {
       underlayMtu: 1500,
     },
     canIsolatePorts: () => true,
+    loopbackPrograms: () => [],
+    forgetsIdleConnectionsEarly: () => false,
+    hostReach: { read: () => undefined },
+    sourceRouting: { uplinks: { ip: [], ip6: [] }, follow: () => {}, clear: () => {} },
+    lanSources: () => [],
     overlay: {
+      survey: () => undefined,
+      repairGatewayGuards: () => {},
       extend: ({ sandboxes }) => {
         for (const { id } of sandboxes) held.add(id);
         return [];
@@ -58,11 +65,23 @@ function planeOver(t: ExecutionContext) {
         return [];
       },
     },
-    hostFirewall: { apply: () => {}, observe: () => [], trafficPaths: () => [], clear: () => {} },
+    hostFirewall: {
+      turnOnForwarding: () => {},
+      keptClosedIn: () => [],
+      apply: () => {},
+      observe: () => [],
+      trafficPaths: () => [],
+      clear: () => {},
+    },
     ipsec: { extend: () => [...refused], mark: () => {}, trim: () => [], observe: () => [], clear: () => [] },
     loadBalancer: () => undefined,
     inside: (_, work) => work(),
     forgetUdpFlows: () => {},
+    followLoadBalancer: () => {},
+    forgetMissedFlows: () => {},
+    endForbiddenConnections: () => {},
+    markRefusedFlows: () => {},
+    close: () => {},
   };
   const options = {
     nodeId: "thisnode",

@@ -191,7 +191,7 @@ test("a node that cannot support IPv6 wants no IPv6 state, and reports the reaso
   t.is(ipv6Support({ ...fine, balancesIpv6: false }), "unbalanced");
 });
 
-test("rows that a manager without IPv6 relayed get their addresses from the next one", (t) => {
+test("rows that were saved without IPv6 get their addresses from a manager", (t) => {
   const table = new RowTable();
   const row = endpoint({ id: "t1/n1", revision: 5 });
   table.apply(update({ endpoints: [row] }));

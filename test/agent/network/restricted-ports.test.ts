@@ -1,5 +1,5 @@
 /** Tests the rules, the IPv6 listeners and the saved state of ports that are published on some addresses only. */
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import type { TransportProtocol } from "../../../netns/packet-filter/rules.js";
@@ -110,15 +110,21 @@ test("the proxy listens at the IPv6 addresses on which a port is published", (t)
   }
 });
 
-test("an earlier release finds no restricted port in the saved state", async (t) => {
+test("restricted ports are saved with the others, and are read from where 0.7.0 has saved them", async (t) => {
   const directory = temporaryDirectory(t);
   const open = { protocol: "tcp", publishedPort: 80, targetPort: 80 } as const;
-  const hostPorts = [open, { ...open, publishedPort: 81, addresses: ["wg0"] }];
+  const restricted = { ...open, publishedPort: 81, addresses: ["wg0"] };
+  const hostPorts = [open, restricted];
   const names = { id: "t", name: "t", serviceId: "s", serviceName: "s", hostname: "t" };
   const task: LocalTask = { ...names, slot: 1, attachments: [], ingressPorts: [], hostPorts };
   const state = { tasks: [{ task }], networks: [] };
   const file = new NetworkStateFile(directory);
   await file.writeLocal(state);
-  t.deepEqual(JSON.parse(readFileSync(join(directory, "local.json"), "utf8")).tasks[0].task.hostPorts, [open]);
+  const path = join(directory, "local.json");
+  const saved = JSON.parse(readFileSync(path, "utf8")) as object;
+  t.like(saved, { tasks: [{ task: { hostPorts } }] });
+  t.deepEqual(file.readLocal(), state);
+  const apart = { task: { ...task, hostPorts: [open] }, restrictedHostPorts: [restricted] };
+  writeFileSync(path, JSON.stringify({ ...saved, tasks: [apart] }));
   t.deepEqual(file.readLocal(), state);
 });

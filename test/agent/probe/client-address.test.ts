@@ -20,7 +20,7 @@ const TASK = "10.0.0.9";
 type Seen = readonly [task: 0 | 1, source: string, targetPort?: number];
 
 /** @param rounds what the tasks have for each connection that the check makes */
-async function findings(t: ExecutionContext, rounds: readonly (readonly Seen[])[], isOlderAgent: boolean) {
+async function findings(t: ExecutionContext, rounds: readonly (readonly Seen[])[]) {
   const nodeId = testNodeId();
   const taskIds = ["first", "second"];
   const sandboxes = taskIds.map((id) => {
@@ -44,8 +44,8 @@ async function findings(t: ExecutionContext, rounds: readonly (readonly Seen[])[
   };
   const answer = async (probe: Probe) => {
     if (probe.kind === ProbeKind.PROBE_CONNECT) return connect();
-    const [result] = await runProbes(nodeId, [isOlderAgent ? { ...probe, targetPort: undefined } : probe]);
-    return isOlderAgent ? { ...result!, sources: undefined } : result!;
+    const [result] = await runProbes(nodeId, [probe]);
+    return result!;
   };
   const facts = {
     nodes: [Node.fromPartial({ id: nodeId, attachments: [{ addresses: [`${INGRESS}/24`] }] })],
@@ -73,19 +73,17 @@ const crowd = Array.from({ length: 40 }, (_, at): Seen => [0, `198.51.100.${at +
 const HIDDEN = [`the task sees ${INGRESS}, not ${CLIENT}`];
 
 // biome-ignore format: one case a line
-const CASES: readonly (readonly [title: string, rounds: readonly (readonly Seen[])[], found: readonly string[], isOlderAgent?: true])[] = [
+const CASES: readonly (readonly [title: string, rounds: readonly (readonly Seen[])[], found: readonly string[]])[] = [
   ["other clients with the same port at another task are no alarm", twice([0, CLIENT], [1, OTHER_CLIENT]), []],
   ["many other clients with the same port at the same task are no alarm", twice(...crowd, [0, CLIENT]), []],
   ["a connection to another port is no alarm", twice([0, OTHER_CLIENT, 443]), []],
   ["a connection that has expired meanwhile is no alarm", [[[0, OTHER_CLIENT]], [[0, CLIENT], [0, OTHER_CLIENT]]], []],
   ["a translated address is reported", twice([1, INGRESS]), HIDDEN],
   ["a translated address is told from other clients", [[[1, INGRESS], [0, OTHER_CLIENT]], [[0, INGRESS]]], HIDDEN],
-  ["an older agent that names another client is no alarm", twice([0, OTHER_CLIENT]), [], true],
-  ["an older agent that names the routing mesh is believed", twice([0, INGRESS]), HIDDEN, true],
 ];
 
-for (const [title, rounds, found, isOlderAgent = false] of CASES) {
+for (const [title, rounds, found] of CASES) {
   test(`client addresses: ${title}`, async (t) => {
-    t.deepEqual(await findings(t, rounds, isOlderAgent), found);
+    t.deepEqual(await findings(t, rounds), found);
   });
 }

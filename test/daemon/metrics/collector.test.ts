@@ -2,7 +2,6 @@
 import { once } from "node:events";
 import { createServer, type Socket } from "node:net";
 import { join } from "node:path";
-import { status as Status } from "@grpc/grpc-js";
 import test from "ava";
 import { NodeTraffic } from "../../../src/agent/traffic/node-traffic.js";
 import { NodeRole } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
@@ -24,6 +23,7 @@ const INFO = NodeInfoResponse.fromPartial({
 const MANAGER: MetricsSources["manager"] = {
   status: async () => ManagerStatusResponse.fromPartial({ state: ManagerState.MANAGER_RUNNING }),
   countObjects: async () => [{ kind: "service", state: "", count: 2 }],
+  metrics: async () => "",
 };
 
 async function scrape(manager: Partial<MetricsSources["manager"]>): Promise<ReadonlyMap<string, number>> {
@@ -90,14 +90,6 @@ test("a manager that answers only for its status keeps its quorum", async (t) =>
   t.deepEqual(
     [source("manager"), source("store"), "tswarm_manager_quorum"].map((name) => found.get(name)),
     [1, 0, 1],
-  );
-});
-
-test("a manager of an earlier release gives the series that it has", async (t) => {
-  const found = await scrape({ metrics: () => Promise.reject({ code: Status.UNIMPLEMENTED }) });
-  t.deepEqual(
-    [source("store"), "swarm_manager_services_total"].map((name) => found.get(name)),
-    [1, 2],
   );
 });
 

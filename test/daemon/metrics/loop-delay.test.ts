@@ -11,7 +11,7 @@ const SERIES = ["min", "max", "mean", "stddev", "p50", "p90", "p99"];
 
 function collect(t: ExecutionContext): () => Promise<ReadonlyMap<string, number>> {
   const unused = () => Promise.reject(new Error("the node is no manager"));
-  const manager = { status: unused, countObjects: unused };
+  const manager = { status: unused, countObjects: unused, metrics: unused };
   const collector = new MetricsCollector({ info: async () => NodeInfoResponse.fromPartial({}), manager });
   t.teardown(() => collector.close());
   return async () => samplesOf(await collector.text());

@@ -7,7 +7,6 @@ import { chainRules, frontendsOfRules } from "../../../ipvs/fwmark/mark-rules.js
 import {
   changeInput,
   clearInput,
-  isAsWanted,
   NO_RULES,
   rebuildInput,
   rulesOfSave,
@@ -189,16 +188,15 @@ test("the initial rules are one iptables-restore input, with reject rules before
 
 test("rules in place are left alone, in any order; every damage is seen and mended", (t) => {
   const wanted = wantedFrontends(services);
-  t.true(isAsWanted(saved(FULL), wanted, "ip"));
+  t.is(rebuildInput(saved(FULL), wanted, "ip"), "");
   const lines = FULL.split("\n").filter((line) => line.startsWith("-"));
   for (const line of lines) {
     const without = saved(FULL.replace(`${line}\n`, ""));
-    t.false(isAsWanted(without, wanted, "ip"), line);
     t.true(rebuildInput(without, wanted, "ip").includes(line), line);
   }
   const swapped = FULL.replace(/(-A TSWARM-LB-REFUSE -d 10.99.0.0.*\n)(-A TSWARM-LB-REFUSE -d 10.99.0.1.*\n)/, "$2$1");
   t.not(swapped, FULL);
-  t.true(isAsWanted(saved(swapped), wanted, "ip"));
+  t.is(rebuildInput(saved(swapped), wanted, "ip"), "");
   const twice = saved(FULL.replace("-I OUTPUT -j TSWARM-LB-CALL\n", "-I OUTPUT -j TSWARM-LB-CALL\n".repeat(2)));
   t.is(rebuildInput(twice, wanted, "ip").match(/-D OUTPUT -j TSWARM-LB-CALL/g)?.length, 2);
 });

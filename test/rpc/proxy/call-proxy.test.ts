@@ -14,7 +14,7 @@ import {
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
 import test from "ava";
-import { CallProxy, proxyMethods } from "../../../src/rpc/proxy/call-proxy.js";
+import { CallProxy } from "../../../src/rpc/proxy/call-proxy.js";
 import { permissionDenied } from "../../../src/rpc/status-error.js";
 import { gate } from "../../gate.js";
 import { listen } from "../listen.js";
@@ -235,14 +235,13 @@ test("a rejected caller does not reach the upstream server, and an internal erro
 test("two managers that take each other for the leader do not pass a call back and forth", async (t) => {
   let second: Client | undefined;
   const options = { noTarget: () => "", caller: () => "self" as const, log: (line: string) => t.log(line) };
+  const handlersOf = (proxy: CallProxy): UntypedServiceImplementation =>
+    Object.fromEntries(Object.entries(WORDS).map(([name, method]) => [name, proxy.handler(method)]));
   const first = await startForwarder(
     t,
-    proxyMethods(WORDS, undefined, new CallProxy({ ...options, target: () => second && { client: second } })),
+    handlersOf(new CallProxy({ ...options, target: () => second && { client: second } })),
   );
-  second = await startForwarder(
-    t,
-    proxyMethods(WORDS, undefined, new CallProxy({ ...options, target: () => ({ client: first }) })),
-  );
+  second = await startForwarder(t, handlersOf(new CallProxy({ ...options, target: () => ({ client: first }) })));
   for (const { name, requests } of KINDS) {
     const outcome = await call(first, WORDS[name], requests, new Metadata());
     t.is(outcome.code, status.RESOURCE_EXHAUSTED);

@@ -1,5 +1,5 @@
 /**
- * `socket-keeper SOCKET LOCK_FILE` keeps the sockets of a node's resolvers open while no agent runs, so that queries wait in them for the next one.
+ * `socket-keeper SOCKET` keeps the sockets of a node's resolvers open while no agent runs, so that queries wait in them for the next one.
  * It never reads them. It has nothing else to do, so its calls block.
  */
 import { openSync, rmSync } from "node:fs";
@@ -7,25 +7,22 @@ import { dirname } from "node:path";
 import { acceptUnix, listenUnix } from "../../../../native-bindings/descriptor-passing.js";
 import { close, pollInput, tryLock } from "../../../../native-bindings/libc.js";
 import { attempt } from "../../../async/attempt.js";
-import { readIfExists } from "../../../host/missing-file.js";
-import { closeSockets, DONE, type ResolverSockets, receive, send, TAKES_SOCKETS } from "./protocol.js";
+import { closeSockets, DONE, type ResolverSockets, receive, send } from "./protocol.js";
 
 /** How long an agent may stay away. Clients have given up by then, and are better off with an error at once. */
 const WAIT_MS = 15_000;
-/** A small part of the time that a daemon takes from locking its state directory to binding the resolvers' ports. */
-const LOCK_POLL_MS = 20;
 
-const [path, lockFile] = process.argv.slice(2) as [string, string];
+const path = process.argv[2]!;
 const kept = new Map<number, ResolverSockets>();
 
-/** @returns whether an agent has connected; false as soon as a daemon of an earlier release starts, which needs the ports to be free */
+/** @returns whether an agent has connected in time */
 function waitForAgent(listener: number): boolean {
   const untilMs = performance.now() + WAIT_MS;
-  while (!pollInput(listener, LOCK_POLL_MS)) {
-    const holder = readIfExists(lockFile);
-    if ((holder && !holder.includes(TAKES_SOCKETS)) || performance.now() > untilMs) return false;
+  // A signal ends a wait early.
+  for (let leftMs = WAIT_MS; leftMs > 0; leftMs = untilMs - performance.now()) {
+    if (pollInput(listener, Math.ceil(leftMs))) return true;
   }
-  return true;
+  return false;
 }
 
 /** Serves an agent until it is gone. */

@@ -21,9 +21,6 @@ export interface KeeperMessage {
 
 /** No namespace has this number. */
 export const DONE = 0;
-/** The lock file of the state directory, and the word in it by which a daemon says that it takes sockets from a keeper. */
-export const LOCK_FILE = "tswarmd.pid";
-export const TAKES_SOCKETS = "takes-sockets";
 const MESSAGE_BYTES = 8;
 
 export function keeperPath(runDir: string): string {

@@ -4,7 +4,7 @@
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import type { Socket } from "node:net";
-import { basename, join } from "node:path";
+import { basename } from "node:path";
 import { createInterface } from "node:readline";
 import { exponentialBackoffMs } from "../../../async/exponential-backoff.js";
 import { abortable, pause } from "../../../async/timeout.js";
@@ -13,11 +13,10 @@ import type { Log } from "../../../log/log.js";
 import { isUnitProcess } from "../../daemon-unit.js";
 import { SETUP_PATH } from "../../shell.js";
 import { KeeperConnection } from "./keeper-connection.js";
-import { closeSockets, keeperPath, LOCK_FILE, type ResolverSockets } from "./protocol.js";
+import { closeSockets, keeperPath, type ResolverSockets } from "./protocol.js";
 
 export interface SocketKeeperOptions {
   readonly runDir: string;
-  readonly stateDir: string;
   readonly log: Log;
 }
 
@@ -150,8 +149,8 @@ export class SocketKeeper {
 
   /** Under systemd the keeper is a unit of its own: in the agent's, systemd would warn of it at every restart. */
   #spawn(): ChildProcess {
-    const { runDir, stateDir } = this.#options;
-    const script = [bundlePath("socket-keeper"), keeperPath(runDir), join(stateDir, LOCK_FILE)];
+    const { runDir } = this.#options;
+    const script = [bundlePath("socket-keeper"), keeperPath(runDir)];
     const command = [process.execPath, ...NODE_OPTIONS, ...script];
     const inUnit = [
       ...["systemd-run", "--quiet", "--collect", `--unit=tswarmd-resolvers-${basename(runDir)}.service`],

@@ -8,7 +8,7 @@ import type { StatesVersion } from "./endpoint-states.js";
 /** The pause before the first repetition. It stays for {@link QUICK_ATTEMPTS}, so that a few losses cost less than a second, and then doubles. */
 const RETRY_MS = 200;
 const QUICK_ATTEMPTS = 4;
-/** The attempts last for about two minutes. An older agent, or one behind a firewall, never confirms. */
+/** The attempts last for about two minutes. An agent behind a firewall never confirms. */
 const MAX_ATTEMPTS = 13;
 /** The most messages that are sent at once, and the pause until the next ones. */
 const BATCH = 100;

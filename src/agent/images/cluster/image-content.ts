@@ -138,7 +138,7 @@ async function pauseOrGiveUp(error: unknown, failures: number, signal: AbortSign
   const { code, details, message, metadata } = error as ServiceError;
   const pauseMs = TEMPORARY.includes(code) ? RETRY_PAUSES_MS[failures] : undefined;
   if (pauseMs !== undefined) return pause(pauseMs, undefined, { signal });
-  if (code === status.UNIMPLEMENTED) throw new Error("a manager runs an older tswarm; upgrade the managers");
+  if (code === status.UNIMPLEMENTED) throw new Error("a manager runs Docker Swarm, which has no image store");
   if (code === status.DEADLINE_EXCEEDED || /^(no connection established|connection dropped)/i.test(details)) {
     throw new Error(`the cluster's leader does not answer; to check the managers, run "tsctl node ls"`);
   }

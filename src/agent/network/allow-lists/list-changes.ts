@@ -33,7 +33,7 @@ export class ListChanges {
       ...problemsOf("host", () => this.#judge(hostRules)),
       ...changed.flatMap((one) =>
         problemsOf(one.task.id, () =>
-          this.#kernel.endForbiddenConnections?.({ ...one, bridgeSubnet, caller: callerOf(one) }),
+          this.#kernel.endForbiddenConnections({ ...one, bridgeSubnet, caller: callerOf(one) }),
         ),
       ),
     ];
@@ -43,7 +43,7 @@ export class ListChanges {
     if (all === this.#judged.all) return;
     const rules = refusingRules(all);
     const text = JSON.stringify(rules);
-    if (text !== this.#judged.text) this.#kernel.markRefusedFlows?.(rules);
+    if (text !== this.#judged.text) this.#kernel.markRefusedFlows(rules);
     this.#judged = { all, text };
   }
 }

@@ -32,14 +32,14 @@ export class AppliedHostRules {
     }
     const udpPorts = changedUdpPorts(this.rules, rules);
     // A flush takes the guards too, on which allow lists rely. One whose port is gone must not keep all ports closed.
-    const unguarded = problemsOf("host", () => this.#kernel.overlay.repairGatewayGuards?.());
+    const unguarded = problemsOf("host", () => this.#kernel.overlay.repairGatewayGuards());
     const refused = problemsOf("host", () => {
       this.#kernel.inside("host", () => {
         const { changed } = packetFilter.apply(rules);
         if (changed > 0) hostRuleset?.noteCommit();
         if (changed > 0 && sameRules(rules, this.rules)) this.#kernel.repairs?.note("rules", changed);
         const wereMissing = verify ? changed > 0 : changed >= rules.length;
-        if (wereMissing) this.#kernel.forgetMissedFlows?.(rules);
+        if (wereMissing) this.#kernel.forgetMissedFlows(rules);
         if (udpPorts.size > 0) this.#kernel.forgetUdpFlows(udpPorts);
       });
       if (!verify) this.#kernel.debug?.("update the packet-filter rules of the host");

@@ -258,7 +258,7 @@ function start(): void {
       case "stop":
         historyFile.save();
         endReloadWatch();
-        kernel.close?.();
+        kernel.close();
         closePending();
         process.exit();
     }

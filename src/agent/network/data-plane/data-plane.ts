@@ -157,7 +157,7 @@ export class DataPlane {
    */
   resyncChanged(): { readonly problems: readonly DataPlaneProblem[]; readonly sandboxIds: readonly string[] } {
     const { overlay, facts } = this.#kernel;
-    const changed = this.#phase === "running" && !this.isDirty ? overlay.survey?.(this.#node(this.#dirty)) : undefined;
+    const changed = this.#phase === "running" && !this.isDirty ? overlay.survey(this.#node(this.#dirty)) : undefined;
     const problems = changed ? this.#reconcile(new DirtyState(), true) : this.resyncNode();
     // IPVS and iptables do not tell whether they were changed.
     const isKnown = changed && facts.packetFilter === "nftables" && facts.loadBalancer === "nftables";
@@ -199,7 +199,7 @@ export class DataPlane {
    */
   followLoadBalancer(choice: LoadBalancerSetting): readonly DataPlaneProblem[] {
     if (this.#phase === "down") return [];
-    this.#kernel.followLoadBalancer?.(choice);
+    this.#kernel.followLoadBalancer(choice);
     if (this.#phase === "running") this.#settleDirect();
     return this.#sandboxes.followDriver((sandboxId) => this.collectTraffic(sandboxId), this.#dirty);
   }
@@ -384,9 +384,9 @@ export class DataPlane {
     const { hostFirewall, inside } = this.#kernel;
     const hasIpv6 = wanted.gatewayBridge.addressPrefix6 !== undefined;
     // Before the overlay, which would turn forwarding on without any limit.
-    problems.push(...problemsOf("host", () => inside("host", () => hostFirewall.turnOnForwarding?.(hasIpv6))));
+    problems.push(...problemsOf("host", () => inside("host", () => hostFirewall.turnOnForwarding(hasIpv6))));
     if (dirty.everything || verify)
-      problems.push(...problemsOf("host", () => this.#kernel.sourceRouting?.follow(this.wanted.gatewaySubnet)));
+      problems.push(...problemsOf("host", () => this.#kernel.sourceRouting.follow(this.wanted.gatewaySubnet)));
     const hostWanted = this.wanted.hostRules();
     problems.push(...this.#host.apply(stillWanted(this.#host.rules, hostWanted), false));
     problems.push(...this.#changeContainers(wanted));

@@ -59,7 +59,7 @@ export function forwardingReader(
     try {
       const legacy = tableNames("legacy", "ip").has("filter") ? Math.floor(turn / LEGACY_TURNS) : "";
       const ports = portsToWatch();
-      const keptClosedIn = firewall.keptClosedIn?.() ?? [];
+      const keptClosedIn = firewall.keptClosedIn();
       for (const program of keptClosedIn) if (!logged.includes(program)) log(keptClosedLine(program));
       logged = keptClosedIn;
       const version = JSON.stringify([String(nftablesGeneration()), legacy, ports, keptClosedIn]);

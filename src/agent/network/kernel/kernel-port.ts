@@ -46,9 +46,9 @@ export interface OverlayPort {
    * Compares only what the kernel has changed since the last call.
    * @returns the sandboxes whose rules or routes may have changed; undefined when everything has to be reconciled
    */
-  survey?(wanted: NodeWanted): ReadonlySet<string> | undefined;
+  survey(wanted: NodeWanted): ReadonlySet<string> | undefined;
   /** Restores the guards of ports on the gateway bridge, as they were last applied. @throws the kernel's refusal */
-  repairGatewayGuards?(): void;
+  repairGatewayGuards(): void;
   /** Compares the wanted state with the kernel's, without writing. @param part everything when absent */
   observe(wanted: NodeWanted, part?: OverlayPart): readonly ObservedItem[];
   /** Removes every namespace and link of this node. */
@@ -60,13 +60,13 @@ export interface OverlayPort {
  */
 export interface HostFirewallPort {
   /** Turns forwarding on if it is off, for the traffic of tasks and containers only. @param hasIpv6 whether for IPv6 too; if not, {@link apply} undoes that */
-  turnOnForwarding?(hasIpv6?: boolean): void;
+  turnOnForwarding(hasIpv6: boolean): void;
   /** Creates and repairs the rules that the host's firewall lets tswarm add, and nothing else. */
   apply(): void;
   /** Compares the wanted rules with the kernel's, without writing. */
   observe(): readonly RuleDrift[];
   /** Names the iptables programs in which {@link apply} leaves published ports closed after a flush. It reads nothing. */
-  keptClosedIn?(): readonly string[];
+  keptClosedIn(): readonly string[];
   /**
    * Returns whether the rules of others stop the node's packets all the same.
    * @param encryptions what the node's networks are encrypted with
@@ -145,13 +145,13 @@ export interface KernelPort {
    */
   canIsolatePorts(): boolean;
   /** Returns the sockets of the host's programs on the loopback, except for those on 127.0.0.1. */
-  loopbackPrograms?(protocol: "tcp" | "udp"): readonly { readonly address: string; readonly port: number }[];
+  loopbackPrograms(protocol: "tcp" | "udp"): readonly { readonly address: string; readonly port: number }[];
   /** Returns whether the host's conntrack forgets an idle TCP connection before that of a sandbox does. */
-  forgetsIdleConnectionsEarly?(): boolean;
-  readonly hostReach?: Pick<HostReachReader, "read">;
-  readonly sourceRouting?: Pick<SourceRouting, "uplinks" | "follow" | "clear">;
+  forgetsIdleConnectionsEarly(): boolean;
+  readonly hostReach: Pick<HostReachReader, "read">;
+  readonly sourceRouting: Pick<SourceRouting, "uplinks" | "follow" | "clear">;
   /** Returns none for a sandbox that cannot be read, as before it exists. */
-  lanSources?(sandboxId: string): readonly LanSource[];
+  lanSources(sandboxId: string): readonly LanSource[];
   readonly overlay: OverlayPort;
   /** The WireGuard device; absent where the kernel has no WireGuard. */
   readonly tunnel?: TunnelPort;
@@ -166,21 +166,21 @@ export interface KernelPort {
   /** Returns a driver for one sandbox; undefined where no driver works. */
   loadBalancer(sandboxId: string): LoadBalancer | undefined;
   /** Takes another choice of the cluster, which may change {@link facts} and what {@link loadBalancer} returns. */
-  followLoadBalancer?(choice: LoadBalancerSetting): void;
+  followLoadBalancer(choice: LoadBalancerSetting): void;
   /** Runs `work` with the thread inside the namespace. @throws when there is no such namespace */
   inside<T>(place: TargetNamespace, work: () => T): T;
   /** Ends the UDP flows to these ports in the thread's namespace, so that a stale flow does not keep its old path. */
   forgetUdpFlows(destinationPorts: ReadonlySet<number>): void;
   /** Ends the UDP flows in the thread's namespace that these rules would have translated. */
-  forgetMissedFlows?(rules: PacketRules): void;
-  /** Ends the connections that the host has sent straight to these tasks. */
+  forgetMissedFlows(rules: PacketRules): void;
+  /** Ends the connections that the host has sent straight to these tasks. Absent unless the packet filter is nf_tables. */
   endDirectFlows?(targets: readonly DirectTarget[]): void;
   /** Counts those connections, by the task's address and the port with a space between. */
   countDirectFlows?(): ReadonlyMap<string, number>;
   /** Ends the connections of a task that its allow lists do not allow. */
-  endForbiddenConnections?(changed: ChangedTask): void;
+  endForbiddenConnections(changed: ChangedTask): void;
   /** Marks the connections in the host's namespace that these rules would refuse, so that their next packets end them. */
-  markRefusedFlows?(rules: readonly ListRule[]): void;
+  markRefusedFlows(rules: readonly ListRule[]): void;
   /** Closes the sockets and namespaces that are kept open. */
-  close?(): void;
+  close(): void;
 }

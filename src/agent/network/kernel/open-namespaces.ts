@@ -36,7 +36,7 @@ export class OpenNamespaces {
   }
 }
 
-export class OpenNamespace {
+class OpenNamespace {
   readonly #namespace: Namespace;
   readonly #path: string;
   readonly #inode: number;

@@ -114,8 +114,8 @@ export class RowTable implements ClusterView {
 }
 
 /**
- * Returns whether a row is newer than the known one. A manager of an earlier version relays rows without the fields that it does not know; the
- * next manager may add them to the same revision.
+ * Returns whether a row is newer than the known one. The rows that an early release has saved lack the fields that it did not know,
+ * which a manager then adds to the same revision.
  */
 function isNewer(endpoint: Endpoint, before: Endpoint): boolean {
   if (endpoint.revision !== before.revision) return endpoint.revision > before.revision;

@@ -132,7 +132,7 @@ export function meshMarkRules(
   ];
 }
 
-export function returnMark(address: string, subnet: string): number {
+function returnMark(address: string, subnet: string): number {
   const prefixLength = Number(subnet.slice(subnet.indexOf("/") + 1));
   const hostBits = 32 - prefixLength;
   return RETURN_FLAG | (addressNumber(address) % 2 ** hostBits);

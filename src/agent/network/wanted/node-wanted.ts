@@ -105,7 +105,7 @@ export function nodeWanted(
 }
 
 /** Returns the networks that have an interface on this node. */
-export function usedNetworks(state: NodeNetworkState): ReadonlySet<NetworkFacts> {
+function usedNetworks(state: NodeNetworkState): ReadonlySet<NetworkFacts> {
   const used = new Set<NetworkFacts>();
   const add = (id: string) => {
     const facts = state.networks.get(id);
@@ -163,7 +163,7 @@ function* peerPathMtus(networkId: string, nodeId: string, rows: RowTable): Itera
 }
 
 /** Returns the endpoints of a network on other nodes. @param hasIpv6 whether to include the IPv6 addresses */
-export function remoteEndpoints(
+function remoteEndpoints(
   networkId: string,
   nodeId: string,
   rows: RowTable,
@@ -241,7 +241,7 @@ export function takesDirect(task: LocalTask, state: NodeNetworkState): boolean {
   return taskDetour(task, hasExternalAccess(task, state.networks) && state.gatewayAddresses.has(task.id)) === undefined;
 }
 
-export function taskSandbox(task: LocalTask, state: NodeNetworkState, rows: RowTable): Sandbox {
+function taskSandbox(task: LocalTask, state: NodeNetworkState, rows: RowTable): Sandbox {
   const gatewayPrefix = hasExternalAccess(task, state.networks) ? state.gatewayAddresses.get(task.id) : undefined;
   const names = interfaceNamesOf(task, gatewayPrefix !== undefined);
   const ingress = ingressAttachment(task, state.networks);

@@ -165,7 +165,7 @@ export class ContainerController implements TaskController {
     });
   }
 
-  /** Agents up to 0.4.0 mount the parts of a project's archives as they do other secrets. */
+  /** A container that 0.4.0 or earlier has created has the parts of a project's archives mounted like other secrets. */
   lacksFiles(): boolean {
     return this.#project !== undefined && this.#files.hasMoreThan(this.#task.payloads);
   }

@@ -30,7 +30,7 @@ export interface CgroupPlan {
 }
 
 /** The name of the cgroup for health checks, below the task's. */
-export const PROBE_CGROUP = "probe";
+const PROBE_CGROUP = "probe";
 /** The agent's own processes that stay in the task's cgroup: the supervisor, and the shell that runs health checks. */
 const SUPERVISOR = 1;
 const PROBER = 1;

@@ -12,8 +12,8 @@ export interface BoundFile {
 }
 
 /** Parts of /proc and /dev that not every kernel has; the caller determines which of them can be mounted. */
-export const READ_ONLY_PROC = ["/proc/sys", "/proc/sysrq-trigger", "/proc/irq", "/proc/bus", "/proc/fs"] as const;
-export const OWN_FILE_SYSTEMS = [
+const READ_ONLY_PROC = ["/proc/sys", "/proc/sysrq-trigger", "/proc/irq", "/proc/bus", "/proc/fs"] as const;
+const OWN_FILE_SYSTEMS = [
   { target: "/dev/shm", type: "tmpfs", options: "nosuid,nodev,noexec,size=64m" },
   { target: "/dev/mqueue", type: "mqueue", options: "nosuid,nodev,noexec" },
 ] as const;

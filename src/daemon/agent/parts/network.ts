@@ -67,12 +67,12 @@ export function network({ options, dataPlane, facts, parts }: PartContext): Part
   };
 }
 
-export function names({ options: { runDir, settings, log }, dataPlane, facts, parts }: PartContext): Part<NameServer> {
+export function names({ options: { runDir, log }, dataPlane, facts, parts }: PartContext): Part<NameServer> {
   const offers = new NameServer({
     directory: parts.gossip.directory,
     balancesIpv6: facts().balancesIpv6,
     listedNames: dataPlane,
-    folders: { runDir, stateDir: settings.stateDir },
+    runDir,
     log,
   });
   return { offers, start: () => offers.releaseUntaken(), stop: () => offers.stop() };

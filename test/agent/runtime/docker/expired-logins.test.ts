@@ -13,9 +13,9 @@ import type { DockerExecutor } from "../../../../src/agent/runtime/docker/docker
 import { PullChecksService } from "../../../../src/api/generated/tswarm/v1/pull_checks.js";
 import { unusedImages } from "../../../../src/manager/features/images/cluster-images/image-uses.js";
 import { clusterDigest } from "../../../../src/model/images/cluster-images.js";
-import { FEATURES, FEATURES_LABEL, LOAD_BALANCER_LABEL } from "../../../../src/model/labels/node-labels.js";
 import { containerOf } from "../../../../src/model/workload.js";
 import { registryAuth } from "../../../../src/operations/image/credentials.js";
+import { AGENT_LABELS } from "../../../agent-labels.js";
 import { execute } from "../../../cli/run.js";
 import { app } from "../../../manager/deployments/shop.js";
 import { FakeAgent } from "../../../manager/fake-agent.js";
@@ -67,7 +67,7 @@ async function startCluster(t: ExecutionContext, executor: DockerExecutor) {
   const cluster = await TestCluster.start(t, 0, { heartbeatPeriodMs: 24 * 3_600_000 });
   await executor.settled();
   const agent = new FakeAgent(cluster.socket, nodeId(1), "host1");
-  const labels = { ...executor.describe().labels, [FEATURES_LABEL]: FEATURES.join(), [LOAD_BALANCER_LABEL]: "none" };
+  const labels = { ...executor.describe().labels, ...AGENT_LABELS };
   const plugins = [
     { type: "Runtime", name: "container" },
     { type: "Network", name: "overlay" },
