@@ -10,13 +10,7 @@ import type { ContainerFiles } from "../engine/container-files.js";
 import type { EngineContainers } from "../engine/engine-containers.js";
 import { ignoreGone, isStatus } from "../engine/engine-error.js";
 import type { ContainerDetails } from "../engine/engine-types.js";
-import {
-  type StartedTask,
-  type TaskController,
-  TaskError,
-  type TaskExit,
-  type TaskSandbox,
-} from "../runtime/contract.js";
+import { type StartedTask, type TaskController, TaskError, type TaskExit } from "../runtime/contract.js";
 
 export interface AttachmentDependencies {
   readonly containers: EngineContainers;
@@ -65,14 +59,14 @@ export class AttachmentController implements TaskController {
 
   async prepare(): Promise<void> {}
 
-  async start(_sandbox?: TaskSandbox): Promise<StartedTask> {
+  async start(): Promise<StartedTask> {
     this.#deps.admit(this);
     this.#isHeld = true;
     return { pid: 0, containerId: this.containerId };
   }
 
   /** Keeps the addresses for a start of the container that is under way. */
-  async join(_sandbox?: TaskSandbox): Promise<void> {
+  async join(): Promise<void> {
     this.#usedAtMs = this.#deps.clock.now();
   }
 

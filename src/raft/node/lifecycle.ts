@@ -1,7 +1,6 @@
 /** How a member ends: it is stopped, it was removed from the cluster, or it cannot rely on its disk or its state machine any more. */
 import type { Log } from "../../log/log.js";
 import { stackOf } from "../../log/stack-trace.js";
-import type { MemberId } from "../core/member-id.js";
 import { stopped, wasRemoved } from "./errors.js";
 import { Listeners } from "./listeners.js";
 import type { RaftError } from "./raft.js";
@@ -21,8 +20,7 @@ export class Lifecycle {
   #reason: (() => RaftError) | undefined;
   #closing: Promise<void> | undefined;
 
-  /** @param _self unused: the log is this member's own, so its lines need not name it */
-  constructor(_self: MemberId, log: Log, output: LifecycleOutput) {
+  constructor(log: Log, output: LifecycleOutput) {
     this.#log = log;
     this.#output = output;
     this.#removalListeners = new Listeners("removal", log);

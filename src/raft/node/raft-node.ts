@@ -92,7 +92,7 @@ export class RaftNode<Local> implements Raft<Local> {
     this.#memberListeners = new Listeners("the members", log);
     this.#roster.restore(foundation.membership, foundation.confState);
     this.#core = new RaftCore({ ...settings, id: identity.id, random: () => random.next() }, initial);
-    this.#lifecycle = new Lifecycle(this.id, log, {
+    this.#lifecycle = new Lifecycle(log, {
       end: (reason) => this.#end(reason),
       close: () => this.#close(),
     });
