@@ -15,6 +15,7 @@ import {
 } from "@grpc/grpc-js";
 import test from "ava";
 import { CallProxy } from "../../../src/rpc/proxy/call-proxy.js";
+import type { Method } from "../../../src/rpc/proxy/raw-service.js";
 import { permissionDenied } from "../../../src/rpc/status-error.js";
 import { gate } from "../../gate.js";
 import { listen } from "../listen.js";
@@ -236,7 +237,7 @@ test("two managers that take each other for the leader do not pass a call back a
   let second: Client | undefined;
   const options = { noTarget: () => "", caller: () => "self" as const, log: (line: string) => t.log(line) };
   const handlersOf = (proxy: CallProxy): UntypedServiceImplementation =>
-    Object.fromEntries(Object.entries(WORDS).map(([name, method]) => [name, proxy.handler(method)]));
+    Object.fromEntries(Object.entries(WORDS).map(([name, method]) => [name, proxy.handler(method as Method)]));
   const first = await startForwarder(
     t,
     handlersOf(new CallProxy({ ...options, target: () => second && { client: second } })),
