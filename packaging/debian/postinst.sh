@@ -34,9 +34,10 @@ if [ -d /run/systemd/system ]; then
   else
     # Stopped units stay stopped. The manager comes first, so that the agent finds it.
     for unit in tswarm-manager.service tswarm-manager.path tswarmd.service; do
-      if systemctl --quiet is-active "$unit"; then
-        deb-systemd-invoke restart "$unit" >/dev/null || :
-      fi
+      # A daemon that its cluster refuses may never finish its start.
+      case $(systemctl is-active "$unit") in
+      active | activating | reloading) deb-systemd-invoke restart "$unit" >/dev/null || : ;;
+      esac
     done
   fi
 fi

@@ -32,11 +32,8 @@ export async function givenPackage(source: string, kind: PackageKind, own: strin
       `its checksum is not the one in ${CHECKSUMS_FILE}; download or build the package and ${CHECKSUMS_FILE} again`,
     );
   }
-  const found = await identify(file, basename(path));
-  if (!found)
-    throw refusal(
-      "not a complete deb, rpm or tar.gz package of tswarm; download the package again; a deb of a release before 0.3.0 must keep its file name",
-    );
+  const found = await identify(file);
+  if (!found) throw refusal("not a complete deb, rpm or tar.gz package of tswarm; download the package again");
   if (found.architecture !== kind.architecture || found.format !== kind.format) {
     const advice = 'name the folder that "npm run release" writes, or leave out --package';
     throw refusal(`this is the ${describe(found)}, but a host needs the ${describe(kind)}; ${advice}`);

@@ -15,11 +15,11 @@ export interface Identity extends PackageKind {
 export const MAX_PACKAGE_BYTES = 1 << 30;
 const GZIP_MAGIC = "\x1f\x8b";
 
-/** @param name the file's name, which is needed for a Debian package of a release before 0.3.0 @returns undefined unless it is a whole package of tswarm */
-export async function identify(file: Buffer, name: string): Promise<Identity | undefined> {
+/** @returns undefined unless it is a whole package of tswarm */
+export async function identify(file: Buffer): Promise<Identity | undefined> {
   const start = file.toString("latin1", 0, DEB_MAGIC.length);
   try {
-    if (start === DEB_MAGIC) return await identifyDeb(file, name);
+    if (start === DEB_MAGIC) return await identifyDeb(file);
     if (start.startsWith(RPM_MAGIC)) return identifyRpm(file);
     return start.startsWith(GZIP_MAGIC) ? await identifyTar(file) : undefined;
   } catch (error) {
@@ -29,17 +29,12 @@ export async function identify(file: Buffer, name: string): Promise<Identity | u
   }
 }
 
-async function identifyDeb(file: Buffer, name: string): Promise<Identity | undefined> {
+async function identifyDeb(file: Buffer): Promise<Identity | undefined> {
   const members = readDeb(file);
   if (![...members.keys()].some((one) => one.startsWith("data.tar"))) return undefined;
   const zipped = members.get("control.tar.gz");
-  const archive = zipped ? unzip(zipped) : members.get("control.tar");
-  if (!archive) {
-    // Node cannot read xz.
-    const [, version, architecture] = /^tswarm_(.+)-[^-]+_(\w+)\.deb$/.exec(name) ?? [];
-    return identity("deb", version, architecture);
-  }
-  const control = String((await readTar(archive)).get("./control"));
+  if (!zipped) return undefined;
+  const control = String((await readTar(unzip(zipped))).get("./control"));
   const field = (key: string) => new RegExp(`^${key}: (.+)$`, "m").exec(control)?.[1];
   if (field("Package") !== "tswarm") return undefined;
   return identity("deb", field("Version")?.replace(/-[^-]+$/, ""), field("Architecture"));
@@ -55,8 +50,8 @@ function identifyRpm(file: Buffer): Identity | undefined {
 async function identifyTar(file: Buffer): Promise<Identity | undefined> {
   const files = await readTar(unzip(file));
   const [top = ""] = files.keys();
-  const [, release, architecture] = /^tswarm-(.+)-[^-]+-linux-(\w+)\/$/.exec(top) ?? [];
-  return identity("tar", files.get(`${top}VERSION`)?.toString().trim() ?? release, architecture);
+  const [, architecture] = /^tswarm-.+-[^-]+-linux-(\w+)\/$/.exec(top) ?? [];
+  return identity("tar", files.get(`${top}VERSION`)?.toString().trim(), architecture);
 }
 
 /** Returns the contents by their names. */

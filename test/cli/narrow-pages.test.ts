@@ -46,7 +46,7 @@ const upgrade: Page = (columns) => {
     proxy: undefined,
   };
   const step = { node: { ...node, manager: "leader" }, host: { label: LOGIN }, action: "install" } as UpgradeStep;
-  return upgradeText([step], "0.7.0", false, columns);
+  return upgradeText([step], "0.7.0", 1, false, columns);
 };
 
 const migrate: Page = (columns) => {

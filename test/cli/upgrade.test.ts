@@ -14,10 +14,10 @@ import { type PlannedHost, planUpgrade, type UpgradeOptions } from "../../src/cl
 import { planText } from "../../src/cli/upgrade/plan-text.js";
 import { lineOf } from "./setup/hosts.js";
 
-const OLD = "0.2.0";
-const NEW = "0.3.0+20270101000000.bbbbbbbbbbbb";
-const EARLIER_BUILD = "0.3.0+20261231000000.aaaaaaaaaaaa";
-const LATER_BUILD = "0.3.0+20270102000000.cccccccccccc";
+const OLD = "0.7.0";
+const NEW = "0.8.0+20270101000000.bbbbbbbbbbbb";
+const EARLIER_BUILD = "0.8.0+20261231000000.aaaaaaaaaaaa";
+const LATER_BUILD = "0.8.0+20270102000000.cccccccccccc";
 
 function node(name: string, more: Partial<NodeFacts> = {}): NodeFacts {
   const manager = name === "m1" ? "leader" : name.startsWith("m") ? "reachable" : undefined;
@@ -42,6 +42,8 @@ version ${OLD}\nfrom deb\nunit active\nfree 9000000\nfree 8000000\n`);
 interface Case {
   /** The default is three managers and a worker. */
   readonly names?: string;
+  /** What the nodes run and their hosts have, unless the case says otherwise. */
+  readonly has?: string;
   readonly nodes?: Readonly<Record<string, Partial<NodeFacts>>>;
   /** A text is why the login has failed, and null stands for a host that is not known. */
   readonly hosts?: Readonly<Record<string, Partial<HostFacts> | string | null>>;
@@ -52,7 +54,7 @@ interface Case {
   readonly problem?: RegExp;
 }
 
-function plan({ names = "m1 m2 m3 w1", nodes = {}, hosts = {}, options }: Case) {
+function plan({ names = "m1 m2 m3 w1", has = OLD, nodes = {}, hosts = {}, options }: Case) {
   const all = names.split(" ");
   const planned = all.flatMap((label): PlannedHost[] => {
     const host = hosts[label];
@@ -60,16 +62,21 @@ function plan({ names = "m1 m2 m3 w1", nodes = {}, hosts = {}, options }: Case) 
     return [
       typeof host === "string"
         ? { label, failure: host, expectedId: label }
-        : { label, facts: { ...factsOf(label), ...host } },
+        : { label, facts: { ...factsOf(label), installed: nodes[label]?.version ?? has, ...host } },
     ];
   });
-  const facts = all.map((name) => node(name, nodes[name]));
-  return planUpgrade(facts, planned, { version: NEW, areNamed: false, mayDowngrade: false, ...options });
+  const facts = all.map((name) => node(name, { version: has, ...nodes[name] }));
+  return planUpgrade(facts, planned, { version: NEW, areNamed: false, mayDowngrade: false, level: 1, ...options });
 }
 
 const DOWN = { isReady: false };
 const AWAY = { isReady: false, manager: "unreachable" } as const;
 const NAMED = { areNamed: true };
+const BACK = { version: OLD, mayDowngrade: true };
+const RISEN = { level: 2 };
+const REFUSED = { ...DOWN, version: "0.5.0" };
+const OLD_MANAGER = { ...AWAY, version: "0.6.0" };
+const FIVE = "m1 m2 m3 m4 m5 w1";
 const CASES: Readonly<Record<string, Case>> = {
   "managers come first, and the leader last among them": { work: "m2 m3 m1 w1" },
   "one manager": { names: "m1 w1", work: "m1 w1" },
@@ -165,7 +172,7 @@ const CASES: Readonly<Record<string, Case>> = {
     problem: /^w1: .* is newer/,
   },
   "a downgrade that is asked for": {
-    hosts: { w1: { installed: "0.4.0" } },
+    hosts: { w1: { installed: "0.9.0" } },
     options: { mayDowngrade: true },
     work: "m2 m3 m1 w1",
   },
@@ -190,6 +197,117 @@ const CASES: Readonly<Record<string, Case>> = {
     work: "m2 m3 m1",
     left: /^w1: /,
   },
+
+  "a step over one release": { has: "0.6.0", problem: /^m2: .* 0.6.0, .*; first upgrade to 0.7.0, with the tsctl of/ },
+  "a step over two": { has: "0.5.1", problem: /first upgrade to 0.6.0, then to 0.7.0,/ },
+  "a patch release is no step": { has: "0.7.3", options: { version: "0.8.2" }, work: "m2 m3 m1 w1" },
+  "a package two releases ahead": { options: { version: "0.9.0" }, problem: /first upgrade to 0.8.0,/ },
+  "a package one release ahead": { has: NEW, options: { ...RISEN, version: "0.9.0" }, work: "m2 m3 m1 w1" },
+  "an old cluster needs the tsctl of its next release": {
+    has: "0.6.0",
+    options: { version: OLD },
+    problem: /use tsctl 0.7.0/,
+  },
+  "an old worker that is ready forbids the step, although it is not named": {
+    nodes: { w1: { version: "0.6.0" } },
+    hosts: { w1: null },
+    options: NAMED,
+    problem: /^w1: .*first upgrade to 0.7.0/,
+  },
+  "so does an old leader whose agent is down": {
+    nodes: { m1: { ...DOWN, version: "0.6.0" } },
+    problem: /^m1: .*first upgrade/,
+  },
+  "a refused worker goes straight to this release": {
+    has: NEW,
+    nodes: { w1: REFUSED },
+    hosts: { m1: null, m2: null, m3: null },
+    options: { ...NAMED, ...RISEN },
+    work: "w1",
+  },
+  "also when it is not named": { has: NEW, nodes: { w1: REFUSED }, options: RISEN, work: "(m2) (m3) (m1) w1" },
+  "an old worker that is switched off is left out": {
+    nodes: { w1: REFUSED },
+    hosts: { w1: "no route" },
+    work: "m2 m3 m1",
+    left: /^w1: this node is down with tswarm 0.5.0, which cannot run beside 0.8.0; .*"tsctl upgrade USER@HOST"$/,
+  },
+  "an old manager that is switched off forbids the upgrade of the others": {
+    names: FIVE,
+    nodes: { m5: OLD_MANAGER },
+    hosts: { m5: "no route" },
+    problem: /^m5: this manager is down with tswarm 0.6.0, and must not come back .*"tsctl node demote m5"$/,
+  },
+  "as does one whose unit is stopped, which must not start as it is": {
+    names: FIVE,
+    nodes: { m5: OLD_MANAGER },
+    hosts: { m5: { isStarted: false } },
+    problem: /^m5: tswarmd is stopped; on the host, install the new package, and then run/,
+  },
+  "an old manager is upgraded before the others": {
+    nodes: { m3: { ...OLD_MANAGER, manager: "reachable" } },
+    work: "m3 m2 m1 w1",
+  },
+  "beside upgraded managers it is named, but keeps no worker waiting": {
+    has: NEW,
+    nodes: { m3: OLD_MANAGER, w1: REFUSED },
+    hosts: { m1: null, m2: null, m3: null },
+    options: NAMED,
+    work: "w1",
+    left: /^m3: .* must not come back/,
+  },
+  "a node that has never said what it runs": {
+    nodes: { w1: { ...DOWN, version: "" } },
+    options: NAMED,
+    work: "m2 m3 m1 w1",
+  },
+
+  "a downgrade before the level has risen": { has: NEW, options: BACK, work: "m2 m3 m1 w1" },
+  "a downgrade halfway": { nodes: { m2: { version: NEW } }, options: BACK, work: "(m3) (m1) (w1) m2" },
+  "a downgrade of the host on which the upgrade has failed": {
+    nodes: { m2: AWAY },
+    hosts: { m2: { installed: NEW } },
+    options: BACK,
+    work: "(m3) (m1) (w1) m2",
+  },
+  "a downgrade of one worker needs no manager's": {
+    has: NEW,
+    hosts: { m1: null, m2: null, m3: null },
+    options: { ...BACK, ...NAMED },
+    work: "w1",
+    left: /^m2: this node's host was not named/,
+  },
+  "a downgrade after the level has risen": {
+    has: NEW,
+    options: { ...BACK, ...RISEN },
+    problem:
+      /^cluster: tswarm 0.7.0 cannot run in this cluster, .* needs 0.8.0 or later; the way back is a recovery from backups;[^\n]*$/,
+  },
+  "which does not advise --allow-downgrade": {
+    has: NEW,
+    options: { version: OLD, ...RISEN },
+    problem: /^cluster: [^\n]*$/,
+  },
+  "an earlier build of the level's release": {
+    has: LATER_BUILD,
+    options: { mayDowngrade: true, ...RISEN },
+    work: "m2 m3 m1 w1",
+  },
+  "a downgrade over one release": { has: "0.9.0", options: BACK, problem: /^m2: .*; first downgrade to 0.8.0\n/ },
+  "also of a node that is down": {
+    nodes: { w1: { ...DOWN, version: "0.9.0" } },
+    options: BACK,
+    problem: /^w1: .*first downgrade to 0.8.0$/,
+  },
+  "a downgrade to a release before the previous one": {
+    options: { ...BACK, version: "0.6.0" },
+    problem: /^cluster: this tsctl installs no release before 0.7.0/,
+  },
+  "a level that this tsctl does not know": {
+    has: "0.9.0",
+    options: { ...BACK, level: 99 },
+    problem: /^cluster: .*update tsctl$/,
+  },
 };
 
 for (const [title, one] of Object.entries(CASES)) {
@@ -209,10 +327,22 @@ for (const [title, one] of Object.entries(CASES)) {
 }
 
 test("the plan says what a restart of one of two managers costs, within 80 columns", (t) => {
-  const text = planText(plan({ names: "m1 m2" }).steps, NEW, true);
+  const text = planText(plan({ names: "m1 m2" }).steps, NEW, 1, true);
   t.regex(text, /fewer than three managers.*Unlock each manager/s);
   t.true(text.split("\n").every((line) => line.length <= 80));
-  t.notRegex(planText(plan({}).steps, NEW, false), /fewer than three|Unlock/);
+  t.notRegex(planText(plan({}).steps, NEW, 1, false), /fewer than three|Unlock/);
+});
+
+test("the plan of an upgrade says when the way back ends", (t) => {
+  const says = (one: Case, version: string, level: number) =>
+    /level rises with the first .* or after a day.* back to 0.7.0.* recovery from backups/.test(
+      planText(plan(one).steps, version, level, false).replaceAll(/\s+/g, " "),
+    );
+  t.true(says({}, NEW, 1));
+  t.false(says({ has: NEW }, NEW, 1), "nothing is installed");
+  t.false(says({ has: NEW, options: BACK }, OLD, 1), "a downgrade");
+  t.false(says({ options: { version: "0.7.1" } }, "0.7.1", 1), "a patch release");
+  t.false(says({ has: EARLIER_BUILD }, NEW, 2), "the level has risen");
 });
 
 test("a node is healthy when it is ready with the build, and its manager, engine and proxy work", (t) => {

@@ -53,14 +53,6 @@ for (const format of FORMATS) {
   });
 }
 
-test("a Debian package of an earlier release, whose control file has xz, is known by its name", async (t) => {
-  const file = await smallPackage();
-  file.write("control.tar.xz", file.indexOf("control.tar.gz"));
-  const folder = folderWith(t, { "tswarm_0.2.0-1_amd64.deb": file, "renamed.deb": file });
-  t.like(await find(join(folder, "tswarm_0.2.0-1_amd64.deb")), { version: "0.2.0" });
-  await t.throwsAsync(find(join(folder, "renamed.deb")), { message: /must keep its file name$/ });
-});
-
 test("what does not fit is refused in one line", async (t) => {
   const deb = await smallPackage();
   const arm = await smallPackage({ architecture: "arm64" });

@@ -1,4 +1,4 @@
-/** Tests `tsctl upgrade` from a laptop, on hosts with sshd and systemd that have the package of an earlier release. */
+/** Tests `tsctl upgrade` from a laptop, on hosts with sshd and systemd that have the package of the previous release. */
 import { once } from "node:events";
 import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -10,12 +10,13 @@ import { until } from "../../scripts/fabric/poll.js";
 import type { LoadResult } from "../../scripts/fabric/steady-load.js";
 import { buildPackage } from "../../scripts/package/build-package.js";
 import { packageVersion } from "../../src/host/installation.js";
+import { PREVIOUS_RELEASE } from "../../src/model/nodes/levels.js";
 import { release } from "../deployments/registry-bed.js";
 import { PROJECT } from "../sources.js";
 import { releasedPackage } from "../systems/released.js";
 import { bootSshHosts, type Laptop, type SshHost } from "./ssh-hosts.js";
 
-const OLD = "0.2.0";
+const OLD = PREVIOUS_RELEASE;
 const UPGRADE = "tsctl upgrade --package /bed/new.deb";
 const DOWNGRADE = "tsctl upgrade --package /bed/old.deb";
 const CREATE = "tsctl service create --quiet --no-resolve-image --update-monitor 200ms --image web:1";
@@ -23,17 +24,16 @@ const TASKS =
   "docker ps --quiet --filter label=com.docker.swarm.service.name | xargs -r docker inspect --format '{{.Id}} {{.State.Pid}}'";
 
 const work = mkdtempSync(join(tmpdir(), "tswarm-upgrade-"));
-const packages = { old: "", last: "", new: "" };
+const packages = { old: "", new: "" };
 test.before((t) => {
   t.timeout(1_200_000);
   packages.old = releasedPackage();
-  packages.last = releasedPackage();
   packages.new = buildPackage({ work: join(work, "between"), output: work, revision: "1", compression: "none" });
 });
 test.after.always(() => rmSync(work, { recursive: true, force: true }));
 
 /** Makes a cluster of the release by hand, and a context with its managers. host1 leads. */
-async function releasedCluster(t: ExecutionContext, count: number, managers: number, installed = packages.old) {
+async function releasedCluster(t: ExecutionContext, count: number, managers: number) {
   const { hosts, laptop } = await bootSshHosts(t, { hosts: count });
   for (const [name, path] of Object.entries(packages)) copyFileSync(path, join(laptop.bed.shared, `${name}.deb`));
   await laptop.bed.run("chmod 755 /bed; chmod 644 /bed/*.deb");
@@ -41,7 +41,9 @@ async function releasedCluster(t: ExecutionContext, count: number, managers: num
   await Promise.all(
     hosts.map(({ bed }) => {
       writeFileSync(join(bed.shared, "image.tar"), image);
-      return bed.run(`systemctl start docker.service; docker load --input /bed/image.tar; dpkg --install ${installed}`);
+      return bed.run(
+        `systemctl start docker.service; docker load --input /bed/image.tar; dpkg --install ${packages.old}`,
+      );
     }),
   );
   const [first, ...others] = hosts as [SshHost, ...SshHost[]];
@@ -136,6 +138,9 @@ test.serial(
         `curl -sSN --stderr - -m 30 --rate 5/s -H 'Host: shop.test' -H 'Connection: close' '${address}/?[1-99999]'`,
       ),
     );
+    // An upgrade that is taken back halfway.
+    await fails(`${UPGRADE} root@host2`, /recovery from\s+backups.*host2 +upgraded/s);
+    t.is(await laptop.run(`${DOWNGRADE} --allow-downgrade`), `The cluster runs tswarm ${OLD} on all 4 nodes.\n`);
     const startedMs = Date.now();
     const printed = await fails(UPGRADE, /host4: this node's SSH address is not known.*\n.*1 of 4 nodes does not have/);
     const order = [...printed.matchAll(/^(host\d) +upgraded$/gm)].map(([, name]) => name);
@@ -161,8 +166,26 @@ test.serial(
       nodes.map(({ host, action }) => `${host} ${action}`).sort(),
       hosts.map(({ name }) => `root@${name} none`),
     );
-    await fails(DOWNGRADE, /is newer than 0\.2\.0 Update tsctl, or use --allow-downgrade/);
+    await fails(DOWNGRADE, /is newer than 0\.7\.0\S* Update tsctl, or use --allow-downgrade/);
     t.deepEqual(await daemons(), pids);
+
+    // The first deployment raises the level, and so ends the way back.
+    await first.bed.run(`echo '{ services: { idle: { image: "web:1", deploy: { replicas: 0 } } } }' >/root/compose.yaml
+    tsctl stack deploy --resolve-image never -c /root/compose.yaml idle`);
+    await fails(`${DOWNGRADE} --allow-downgrade`, /level has risen to 2.*recovery from backups/);
+    for (const { bed } of [second, worker]) {
+      await bed.until("test -e /var/lib/swarmd/cluster-level");
+      const said = await bed.run(`! apt-get install -y --allow-downgrades ${packages.old} 2>&1`);
+      t.regex(said, /tswarm: cannot install 0\.7\.0/);
+      t.is(await bed.run("dpkg --audit; tswarmd --version"), `${packageVersion()}\n`);
+    }
+    t.deepEqual(await daemons(), pids);
+
+    // A worker that says it has a still older release is refused, and goes straight to this one.
+    await worker.bed.run(`cd /usr/lib/tswarm; systemctl stop tswarmd; rm /var/lib/swarmd/cluster-level
+    sed -i 's/${packageVersion()}/0.5.0/' package.json build/package/version.txt; systemctl start tswarmd`);
+    await first.bed.until("tsctl node ls | grep 'host4.*Down.*0[.]5[.]0'");
+    t.is(await laptop.run(`${UPGRADE} root@host4`), `The cluster runs tswarm ${packageVersion()} on all 4 nodes.\n`);
 
     // A host that is not healthy stops the run.
     await worker.bed.run("systemctl kill --kill-who main --signal STOP tswarmd.service");
@@ -177,7 +200,7 @@ systemctl daemon-reload`;
 
 test.serial("an upgrade in which each daemon is away for a minute replaces no task and fails no request", async (t) => {
   t.timeout(1_800_000);
-  const { hosts, first, laptop, onEach } = await releasedCluster(t, 4, 3, packages.last);
+  const { hosts, first, laptop, onEach } = await releasedCluster(t, 4, 3);
   // Each of these tasks would be replaced on another node.
   await first.bed.run(`${CREATE} --name spread --replicas 4`);
   for (const { address } of hosts) await laptop.bed.until(`curl -sf ${address}:8080`);
@@ -190,7 +213,7 @@ test.serial("an upgrade in which each daemon is away for a minute replaces no ta
 
   // The first run leaves older managers behind.
   const partial = await laptop.attempt(`${UPGRADE} root@host2`);
-  t.regex(partial.stderr, /host2 +upgraded.*shortening the heartbeat period to 5 s/s);
+  t.regex(partial.stderr, /host2 +upgraded/);
   t.is(await settings(), before.settings);
   const { status, stderr } = await laptop.attempt(`${UPGRADE} ${hosts.map(({ name }) => `root@${name}`).join(" ")}`);
   t.log(stderr);

@@ -2,12 +2,14 @@
 import { LocalManagerService } from "../../api/generated/tswarm/v1/manager.js";
 import { sshAddress } from "../../client/socket-address.js";
 import type { SshLogin } from "../../client/ssh/login.js";
+import { isBeforeRelease } from "../../model/nodes/levels.js";
 import type { Connection } from "../../operations/connection.js";
 import { ClientError, unlessFailed } from "../../operations/failure.js";
+import { readLevel } from "../../operations/levels.js";
 import { currentCluster, listServices, listTasks, readManagerStatus } from "../../operations/objects.js";
 import { poll } from "../../operations/poll.js";
 import type { FoundPackage } from "../../packages/find.js";
-import { compareVersions } from "../../packages/version.js";
+import { compareVersions, releaseOf } from "../../packages/version.js";
 import { hasAutolock } from "../cluster/list.js";
 import { fetchUnlockKey } from "../cluster/unlock-key.js";
 import { installOnHost } from "../hosts/scripts/install.js";
@@ -25,6 +27,7 @@ import {
   type Workload,
 } from "./health.js";
 import { quorumProblem } from "./plan.js";
+import { targetProblem } from "./version-rule.js";
 
 const HEALTH_TIMEOUT_MS = 120_000;
 const OPERATION_TIMEOUT_MS = 900_000;
@@ -55,7 +58,7 @@ export async function upgradeHost(given: HostUpgrade): Promise<void> {
     await untilDone(given, () => withdrawAnnouncement(connection, node.id));
     show(given.package ? "upgraded" : "has the version");
   } catch (error) {
-    // Should this fail too, the next run or an upgraded leader does it.
+    // Should this fail too, the next run or the leader does it.
     await unlessFailed(withdrawAnnouncement(connection, node.id));
     throw error;
   } finally {
@@ -68,7 +71,7 @@ async function install(
   { format, path }: FoundPackage,
   local: Connection | undefined,
 ): Promise<void> {
-  const { invocation, connection, node, login, show } = work;
+  const { invocation, connection, node, login, version, show } = work;
   let nodes: readonly NodeFacts[] = [];
   const mayRestart = async (): Promise<PendingCondition | undefined> => {
     nodes = await readNodes(connection);
@@ -84,7 +87,13 @@ async function install(
   const linked = others.filter((one) => !unlinked.includes(one));
   if (local) await passLeadership(work, local, nodes, linked);
   await waitUntil(work, () => pendingForOperation(work), OPERATION_TIMEOUT_MS);
-  await untilDone(work, () => announceRestart(connection, node.id, show));
+  const isDowngrade = isBeforeRelease(version, releaseOf(node.version));
+  await untilDone(work, () => announceRestart(connection, node.id, isDowngrade, show));
+  // The level may have risen since the plan was made. From the announcement of a downgrade on, it cannot.
+  await untilDone(work, async () => {
+    const problem = targetProblem(version, await readLevel(connection));
+    if (problem !== undefined) throw new FinalError(problem);
+  });
   await waitUntil(work, mayRestart);
 
   const before = await readWorkload(connection, node);
@@ -100,19 +109,16 @@ async function install(
     if (pending) return pending;
     healthySinceMs = since;
     const problem = stoppedTask(before, await readWorkload(connection, node), Date.now());
-    if (problem !== undefined) throw new StoppedTaskError(problem);
+    if (problem !== undefined) throw new FinalError(problem);
     if (invocation.terminal.now() - since >= STEADY_MS) return undefined;
     return { goal: "the reports of its tasks", problem: `the node does not stay healthy; ${AGENT_LOG}` };
   });
 }
 
 /** Waiting does not undo it. */
-class StoppedTaskError extends ClientError {}
+class FinalError extends ClientError {}
 
-/**
- * Lets an upgraded manager lead before the leader restarts. A new leader of an earlier release waits only a short time for the endpoints of an agent
- * that is away, and then the other nodes would stop sending requests to its tasks.
- */
+/** Lets a manager that has the version lead before the leader restarts, so that the leadership changes only once. */
 async function passLeadership(
   work: HostUpgrade,
   local: Connection,
@@ -172,7 +178,7 @@ async function readWorkload(connection: Connection, { id }: NodeFacts): Promise<
   return { tasks, services: await listServices(connection) };
 }
 
-/** Repeats a change until the managers have taken it. @throws ClientError */
+/** Repeats a call until the managers have answered it. @throws ClientError */
 function untilDone(work: HostUpgrade, change: () => Promise<void>): Promise<void> {
   return waitUntil(work, () => change().then(() => undefined));
 }
@@ -188,7 +194,7 @@ async function waitUntil(
   let pending: PendingCondition | undefined;
   await poll({ now: () => terminal.now(), signal: new AbortController().signal, waitTimeoutMs }, async () => {
     pending = await check().catch((error: unknown) => {
-      if (!(error instanceof ClientError) || error instanceof StoppedTaskError) throw error;
+      if (!(error instanceof ClientError) || error instanceof FinalError) throw error;
       return { goal: "the managers", problem: error.message };
     });
     if (!pending) return true;

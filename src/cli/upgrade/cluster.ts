@@ -1,4 +1,4 @@
-/** Reads the cluster's nodes as an upgrade judges them. Every call works with managers of all releases. */
+/** Reads the cluster's nodes as an upgrade judges them. */
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import {
   NodeStatus_State as NodeState,

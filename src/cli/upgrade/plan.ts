@@ -1,9 +1,10 @@
 /** Decides which hosts an upgrade changes, in which order, and what forbids it. Pure. */
 import { about, type Finding } from "../../model/findings/finding.js";
 import { counted, formatBytes } from "../../model/text/format.js";
-import { architectureOf, compareVersions } from "../../packages/version.js";
+import { architectureOf, compareVersions, releaseOf, releasesBetween } from "../../packages/version.js";
 import type { NodeFacts } from "./cluster.js";
 import type { HostFacts } from "./hosts.js";
+import { isFarFrom, largeStepProblem, targetProblem } from "./version-rule.js";
 
 export interface PlannedHost {
   readonly label: string;
@@ -19,6 +20,8 @@ export interface UpgradeOptions {
   /** Whether the hosts are from the command line, rather than from the context. */
   readonly areNamed: boolean;
   readonly mayDowngrade: boolean;
+  /** The cluster's level. */
+  readonly level: number;
 }
 
 export interface UpgradeStep<H extends PlannedHost = PlannedHost> {
@@ -52,7 +55,12 @@ export function planUpgrade<H extends PlannedHost>(
     return { node, host, ...actionFor(node, host?.facts, options) };
   });
   const oldManager = own.find(
-    ({ node, action }) => action === "leave" && node.manager && node.isReady && !node.isDocker,
+    ({ node, action }) =>
+      action === "leave" &&
+      node.manager &&
+      node.isReady &&
+      !node.isDocker &&
+      compareVersions(node.version, options.version) < 0,
   );
   const steps = own
     .map((step): UpgradeStep<H> => {
@@ -63,21 +71,29 @@ export function planUpgrade<H extends PlannedHost>(
         reason: `managers must be upgraded before workers; upgrade ${oldManager.node.name} first`,
       };
     })
-    .sort(inOrder);
+    .sort((a, b) => inOrder(a, b, options.version));
+  const ofTarget = targetProblem(options.version, options.level);
+  if (ofTarget !== undefined) return { steps, problems: [about("cluster").error("refused", ofTarget)] };
   const problems = [
     ...hosts.flatMap((host) => problemAt(host.label, loginProblem(host, steps, options))),
-    ...steps.flatMap((step) => problemAt(step.host?.label ?? step.node.name, stepProblem(step, nodes, steps, options))),
+    ...steps.flatMap((step) =>
+      problemAt(
+        step.host?.label ?? step.node.name,
+        releaseProblem(step, steps, options) ?? stepProblem(step, nodes, steps, options),
+      ),
+    ),
   ];
   return { steps, problems };
 }
 
 const problemAt = (host: string, text?: string) => (text === undefined ? [] : about(host).error("refused", text));
 
-function inOrder(a: UpgradeStep, b: UpgradeStep): number {
+function inOrder(a: UpgradeStep, b: UpgradeStep, version: string): number {
   const ranks = ({ action, node, host }: UpgradeStep) => [
     ACTIONS.indexOf(action),
     Number(!node.manager),
     Number(node.manager !== "unreachable"),
+    Number(!isFarFrom(node, version)),
     Number(!host?.facts?.isUnfinished),
     MANAGERS.indexOf(node.manager),
   ];
@@ -95,7 +111,10 @@ function actionFor(
   if (node.isDocker)
     return leave('this node runs Docker Swarm; move the node to tswarm with "tsctl migrate host"; see docs/migrate.md');
   const again = `tsctl upgrade ${host ? "" : "USER@"}HOST`;
-  const down = `this node is down; if the host is gone, remove the node with "tsctl node rm"; otherwise start the host, and run "${again}"`;
+  const isFar = isFarFrom(node, options.version);
+  const down = isFar
+    ? farAdvice(node, options.version)
+    : `this node is down; if the host is gone, remove the node with "tsctl node rm"; otherwise start the host, and run "${again}"`;
   if (!host) {
     if (isTarget(node.version)) return { action: "none" };
     if (!node.isReady) return leave(down);
@@ -105,21 +124,34 @@ function actionFor(
         : `this node's SSH address is not known; to give the address, which tsctl then remembers, run "${again}"`,
     );
   }
-  const obstacle = obstacleOn(host);
+  const obstacle = obstacleOn(host, isFar);
   if (obstacle !== undefined) return isTarget(node.version) ? { action: "none" } : leave(obstacle);
   if (host.isUnfinished) return { action: "install" };
   if (isTarget(host.installed)) return { action: "check" };
-  return node.isReady || options.areNamed ? { action: "install" } : leave(down);
+  // The version itself may be why the node is down.
+  const isTakenBack = options.mayDowngrade && compareVersions(host.installed, options.version) > 0;
+  return node.isReady || options.areNamed || isFar || isTakenBack ? { action: "install" } : leave(down);
 }
 
-function obstacleOn({ system, installedFormat, isStarted }: HostFacts): string | undefined {
+/** Says what to do with a node that is down, and whose release cannot run beside the version. */
+function farAdvice({ name, manager, version: has }: NodeFacts, version: string): string {
+  const found = `is down with tswarm ${releaseOf(has)}`;
+  if (!manager) {
+    return `this node ${found}, which cannot run beside ${releaseOf(version)}; if the host is gone, remove the node with "tsctl node rm"; otherwise start the host, and run "tsctl upgrade USER@HOST"`;
+  }
+  return `this manager ${found}, and must not come back beside ${releaseOf(version)}; if its host is running, run "tsctl upgrade USER@HOST"; otherwise make it a worker with "tsctl node demote ${name}"`;
+}
+
+/** @param isFar whether the host's release must not start beside the others */
+function obstacleOn({ system, installedFormat, isStarted }: HostFacts, isFar: boolean): string | undefined {
   const byHand = "upgrade tswarm in the way it was installed, and restart tswarmd";
   if (installedFormat === "") return `tswarm was not installed from a package on this host; ${byHand}`;
   if (installedFormat !== system.format || !architectureOf(system.architecture)) {
     return `tsctl cannot install its package on ${system.name}; ${byHand}`;
   }
   if (!system.hasSystemd) return `this host does not run systemd; ${byHand}`;
-  return isStarted ? undefined : 'tswarmd is stopped; on the host, run "systemctl start tswarmd"';
+  if (isStarted) return undefined;
+  return `tswarmd is stopped; on the host, ${isFar ? "install the new package, and then " : ""}run "systemctl start tswarmd"`;
 }
 
 /** A context may still have hosts that are switched off or have left, so only named ones must be members. */
@@ -139,6 +171,26 @@ function loginProblem(
     return 'this host is in no cluster; add a new host with "tsctl setup"; move a host of a Docker swarm with "tsctl migrate"';
   if (!step) return "this host is a node of another cluster, or was removed from the cluster";
   return step.host === host ? undefined : `this is the same node as ${step.host?.label}`;
+}
+
+/** Keeps releases that are more than one apart from running together. A node that is down may skip releases upwards. */
+function releaseProblem(
+  { node, host, action, reason }: UpgradeStep,
+  steps: readonly UpgradeStep[],
+  { version, mayDowngrade }: UpgradeOptions,
+): string | undefined {
+  const has = (action === "install" && host!.facts!.installed) || node.version;
+  if (!node.isDocker && compareVersions(has, version) > 0) {
+    if (!mayDowngrade) return undefined;
+    if (action === "install" && releasesBetween(has, version).length > 0) return largeStepProblem(has, version);
+  }
+  if (!isFarFrom(node, version)) return undefined;
+  if (node.isReady || node.manager === "leader") return largeStepProblem(node.version, version);
+  // The leader refuses the session of such a worker, but nothing keeps a manager from voting and leading.
+  const changesManager = steps.some(
+    (one) => one.action === "install" && one.node.manager && !isFarFrom(one.node, version),
+  );
+  return node.manager && changesManager ? reason : undefined;
 }
 
 function stepProblem(

@@ -4,10 +4,12 @@ import { sshAddress } from "../../client/socket-address.js";
 import { SshError } from "../../client/ssh/failure.js";
 import { formatSshHost, type SshHost } from "../../client/ssh/host.js";
 import { about, type Finding } from "../../model/findings/finding.js";
+import { isBeforeRelease, PREVIOUS_RELEASE } from "../../model/nodes/levels.js";
 import { counted } from "../../model/text/format.js";
 import type { Connection } from "../../operations/connection.js";
-import { ClientError } from "../../operations/failure.js";
-import { currentCluster } from "../../operations/objects.js";
+import { ClientError, unlessFailed } from "../../operations/failure.js";
+import { readLevel } from "../../operations/levels.js";
+import { currentCluster, listNodes } from "../../operations/objects.js";
 import { poll } from "../../operations/poll.js";
 import { architectureOf, releaseOf } from "../../packages/version.js";
 import { hasAutolock } from "../cluster/list.js";
@@ -25,10 +27,9 @@ import { LocalConnections } from "../local-connections.js";
 import { printJson } from "../render/list.js";
 import { printWarnings } from "../render/warnings.js";
 import { errorColumns } from "../terminal.js";
-import { shortenPeriod } from "./announce.js";
+import { restorePeriod } from "./announce.js";
 import { upgradeHost } from "./apply.js";
 import { type NodeFacts, readNodes } from "./cluster.js";
-import { checkDowngrade } from "./downgrade.js";
 import { type Host, type HostFacts, observeHosts } from "./hosts.js";
 import { knownHost, rememberHosts, withKnownKeys } from "./known-hosts.js";
 import { planUpgrade, type UpgradeStep } from "./plan.js";
@@ -41,8 +42,7 @@ const upgrade: Action = async (invocation) => {
   const source = new FlagReader(invocation.flags).value("--package", nonEmpty);
   const managers = !areNamed && settings.socket.kind === "ssh" ? settings.socket.hosts : [];
   const hosts: (Host & { expectedId?: string })[] = await observe(invocation, [...named, ...managers]);
-  // A named manager says which cluster is meant, unless a flag does.
-  const entries = areNamed && targetFlag(invocation.typed) ? [] : hosts.filter(({ facts }) => facts?.isManager);
+  const entries = areNamed && targetFlag(invocation.typed) ? [] : await entriesOf(invocation, hosts, areNamed);
   const socket = sshAddress(entries.map(({ address }) => address));
   const connections = new LocalConnections(
     { ...settings, socket },
@@ -70,11 +70,9 @@ const upgrade: Action = async (invocation) => {
     )?.facts;
     const version = source !== undefined && sample ? (await packageOf(sample)).version : ownVersion();
     const mayDowngrade = invocation.flags.allowDowngrade === true;
-    const { steps, problems } = planUpgrade(nodes, hosts, { version, areNamed, mayDowngrade });
+    const level = await readLevel(connection);
+    const { steps, problems } = planUpgrade(nodes, hosts, { version, areNamed, mayDowngrade, level });
     if (problems.length > 0) refuse(invocation, problems);
-    const downgrade = await checkDowngrade(connection, steps, version);
-    printWarnings(terminal, downgrade.warnings);
-    if (downgrade.problems.length > 0) refuse(invocation, downgrade.problems);
     const installs = steps.filter(({ action }) => action === "install");
     const packages = await Promise.all(installs.map(({ host }) => packageOf(host!.facts!)));
     const other = packages.find((one) => one.version !== version);
@@ -82,7 +80,7 @@ const upgrade: Action = async (invocation) => {
       throw new CommandError(`--package: ${other.path} has version ${other.version}, and another package ${version}`);
     printWarnings(terminal, [...new Set(packages.flatMap(({ warning }) => warning ?? []))]);
     const isLocking = hasAutolock(await currentCluster(connection));
-    terminal.writeError(`${planText(steps, version, isLocking, errorColumns(terminal))}\n`);
+    terminal.writeError(`${planText(steps, version, level, isLocking, errorColumns(terminal))}\n`);
 
     const isDryRun = invocation.flags.dryRun === true;
     if (!isDryRun) {
@@ -96,7 +94,6 @@ const upgrade: Action = async (invocation) => {
         terminal,
         work.map(({ node }) => node.name),
       );
-      const restorePeriod = () => shortenPeriod(connection, (text) => terminal.writeError(`${text}\n`));
       for (const step of work) {
         const { node, host } = step;
         const show = (text: string) => progress.show(node.name, text);
@@ -108,7 +105,7 @@ const upgrade: Action = async (invocation) => {
           show("failed");
           const text = error instanceof SshError ? error.reason : error.message;
           terminal.writeError(`\n${problemsText([about(node.name).error("failed", text)])}`);
-          await restorePeriod().catch(({ message }: Error) =>
+          await restorePeriod(connection).catch(({ message }: Error) =>
             printWarnings(terminal, [
               `cannot reset the heartbeat period, which the upgrade had lengthened to 40 s; ${message}; with that period, the cluster takes longer to notice a failed host; to reset the period, run the upgrade again`,
             ]),
@@ -117,7 +114,7 @@ const upgrade: Action = async (invocation) => {
         }
       }
       if (work.length > 0) terminal.writeError("\n");
-      await restorePeriod();
+      await restorePeriod(connection);
     }
     report(invocation, steps, version, isDryRun);
   } finally {
@@ -129,6 +126,19 @@ const upgrade: Action = async (invocation) => {
 /** Logs in with the key files of the command line, or else with those of the contexts. */
 function observe({ terminal, flags }: Invocation, addresses: readonly SshHost[]): Promise<Host[]> {
   return observeHosts(terminal, withKnownKeys(terminal.env, addresses, readIdentityFiles(new FlagReader(flags))));
+}
+
+/**
+ * Chooses the managers through which the cluster is read; with none, the context says how. A named manager says which cluster is meant. One that is
+ * too old for this tsctl may have been left behind by its cluster, so it is the last choice.
+ */
+async function entriesOf(invocation: Invocation, hosts: readonly Host[], areNamed: boolean): Promise<Host[]> {
+  const managers = hosts.filter(({ facts }) => facts?.isManager);
+  const recent = managers.filter(({ facts }) => !isBeforeRelease(facts!.installed, PREVIOUS_RELEASE));
+  if (recent.length > 0) return recent;
+  if (!areNamed || managers.length === 0) return managers;
+  const nodes = await unlessFailed(invocation.connect().then((connection) => listNodes(connection)));
+  return nodes?.some(({ id }) => id === managers[0]!.facts!.nodeId) ? [] : managers;
 }
 
 function refuse({ terminal }: Invocation, problems: readonly Finding[]): never {
@@ -209,7 +219,10 @@ export const UPGRADE_COMMAND: CommandDefinition = {
         "--package <path>",
         "Package to install, or a folder of packages (default: the package of this tsctl's version)",
       )
-      .option("--allow-downgrade", "Also downgrade hosts that have a newer version than this tsctl")
+      .option(
+        "--allow-downgrade",
+        "Also downgrade hosts that have a newer version, until the cluster's level has risen",
+      )
       .option("--dry-run", "Check the hosts and show the plan, but change nothing")
       .option("-y, --yes", "Do not ask before changing the hosts");
   },

@@ -9,6 +9,7 @@ import { isDockerNode, isTswarmAgent, LEVEL_LABEL } from "../labels/node-labels.
 import { firstFew } from "../text/format.js";
 import { nodeNameOrId } from "./node-name.js";
 import { isDown } from "./node-state.js";
+import { isBeingDowngraded } from "./restarts.js";
 
 /** The oldest release that may run beside this build. */
 export const PREVIOUS_RELEASE = "0.7.0";
@@ -57,7 +58,7 @@ export function isBelowLevel(description: NodeDescription | undefined, level: nu
 
 /** The nodes that keep a cluster from rising to a level. */
 export interface LevelObstacles {
-  /** The nodes that need an upgrade, except workers that are down. */
+  /** The nodes that need an upgrade, except workers that are down, and those that are being downgraded. */
   readonly outdated: readonly Node[];
   readonly dockerManagers: readonly Node[];
 }
@@ -66,7 +67,9 @@ export function levelObstacles(nodes: readonly Node[], level: number): LevelObst
   // After an election, a worker's state is unknown until it has found the new leader.
   const isCounted = (node: Node) => isOrBecomesManager(node) || !isDown(node);
   return {
-    outdated: nodes.filter((node) => isCounted(node) && isBelowLevel(node.description, level)),
+    outdated: nodes.filter(
+      (node) => isBeingDowngraded(node) || (isCounted(node) && isBelowLevel(node.description, level)),
+    ),
     dockerManagers: nodes.filter((node) => isOrBecomesManager(node) && isDockerNode(node.description)),
   };
 }

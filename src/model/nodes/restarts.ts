@@ -1,12 +1,10 @@
 /**
- * A restart of tswarmd is announced by a label of its node, which managers of every release can store. The names here are outside of the `tswarm.`
- * namespace, because earlier releases report labels in it that they do not know.
+ * A restart of tswarmd is announced by a label of its node, which Docker's managers can store too. Stored nodes and clusters have these names,
+ * so they stay outside of the `tswarm.` namespace.
  */
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { ClusterSpec, NodeSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { durationMs, durationOf } from "../../api/time.js";
-import { hasFeature, isTswarmAgent } from "../labels/node-labels.js";
 
 /** How long a node keeps its tasks while its daemon is away for an announced restart. */
 export const RESTART_GRACE_MS = 120_000;
@@ -14,11 +12,13 @@ export const RESTART_GRACE_MS = 120_000;
 export const RESTART_LABEL = "restart.tswarm";
 /** Begins the value when the daemon itself has; the id of its process follows. */
 export const BY_DAEMON = "tswarmd ";
-/** The cluster's own heartbeat period in milliseconds, while a longer one replaces announcements for a leader that does not know them. */
+/** Begins the value when tsctl installs an older release on the node. The cluster's level does not rise meanwhile. */
+export const FOR_DOWNGRADE = "tsctl downgrade ";
+/** The cluster's own heartbeat period in milliseconds, while a longer one replaces announcements for a leader that runs Docker. */
 const HEARTBEAT_LABEL = "heartbeat.tswarm";
 /** A node is down after three periods. */
 const LONG_PERIOD_MS = RESTART_GRACE_MS / 3;
-/** The way back from it under managers of 0.3.0 or earlier, which declare their nodes down when the period shrinks to a third or less at once. */
+/** A stored cluster may also have one of the steps in which tsctl 0.4.0 to 0.7.0 shortened the period again. */
 const PERIOD_STEPS_MS: readonly number[] = [LONG_PERIOD_MS, 16_000, 6400, 2560, 1024];
 /** SwarmKit's default heartbeat period. */
 export const DEFAULT_PERIOD_MS = 5000;
@@ -30,6 +30,10 @@ export function restartAnnouncement(node: Node | undefined): string | undefined 
 /** @param announcement undefined removes it */
 export function withAnnouncement(spec: NodeSpec | undefined, announcement: string | undefined): NodeSpec {
   return withLabel(spec ?? NodeSpec.create(), RESTART_LABEL, announcement);
+}
+
+export function isBeingDowngraded(node: Node): boolean {
+  return restartAnnouncement(node)?.startsWith(FOR_DOWNGRADE) ?? false;
 }
 
 /** Returns whether a daemon has announced a restart, and `instance` is that of a later one. */
@@ -57,22 +61,7 @@ export function withOwnPeriod(spec: ClusterSpec | undefined): ClusterSpec | unde
   return PERIOD_STEPS_MS.includes(periodMs(spec)) ? withPeriod(unlabelled, ownPeriodMs(spec)) : unlabelled;
 }
 
-/** Takes one step towards {@link withOwnPeriod}. @returns undefined when there is nothing to undo */
-export function withShorterPeriod(spec: ClusterSpec | undefined): ClusterSpec | undefined {
-  const at = PERIOD_STEPS_MS.indexOf(periodMs(spec));
-  const nextMs = PERIOD_STEPS_MS[at + 1] ?? 0;
-  return spec && at >= 0 && nextMs > ownPeriodMs(spec) ? withPeriod(spec, nextMs) : withOwnPeriod(spec);
-}
-
-/** Returns whether a manager of 0.3.0 or earlier may hold sessions, so that only {@link withShorterPeriod} is safe. */
-export function needsSteps(nodes: readonly Node[]): boolean {
-  return nodes.some(
-    ({ role, description }) =>
-      role === NodeRole.MANAGER && isTswarmAgent(description) && !hasFeature(description, "restarts"),
-  );
-}
-
-export function periodMs(spec: ClusterSpec | undefined): number {
+function periodMs(spec: ClusterSpec | undefined): number {
   return durationMs(spec?.dispatcher?.heartbeatPeriod, DEFAULT_PERIOD_MS);
 }
 

@@ -4,7 +4,6 @@ import {
   NodeDescription,
   PortConfig_PublishMode as PublishMode,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { featuresOf } from "../../../src/cli/upgrade/releases.js";
 import { FEATURES, FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
 import { OLDER_AGENT } from "../../load-balancer-labels.js";
 import { nodeId, type PartialServiceSpec, processService, type TestCluster } from "../test-cluster.js";
@@ -16,7 +15,10 @@ export const WITHOUT_NFTABLES = {
   [FEATURES_LABEL]: FEATURES.filter((one) => one !== "allow-lists").join(),
 };
 export const OF_THIS_RELEASE = { ...OLDER_AGENT, [FEATURES_LABEL]: FEATURES.join() };
-export const WITHOUT_NAMES = { ...OLDER_AGENT, [FEATURES_LABEL]: featuresOf("0.6.0", "1.0.0").join() };
+export const WITHOUT_NAMES = {
+  ...OLDER_AGENT,
+  [FEATURES_LABEL]: FEATURES.filter((one) => one !== "allow-list-names").join(),
+};
 
 /** 10,000 prefixes, no two of which touch. */
 export const LONG = Array.from({ length: 10_000 }, (_, at) => `100.${128 + (at >> 7)}.${2 * (at & 127)}.128/25`).join();

@@ -3,13 +3,13 @@ import test, { type ExecutionContext } from "ava";
 import { ClusterSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { NodeStatus_State as NodeState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { RestartsService } from "../../../src/api/generated/tswarm/v1/restarts.js";
+import { FIRST_LEVEL, levelObstacles } from "../../../src/model/nodes/levels.js";
 import {
-  periodMs,
+  FOR_DOWNGRADE,
   restartAnnouncement,
   withAnnouncement,
   withLongPeriod,
   withOwnPeriod,
-  withShorterPeriod,
 } from "../../../src/model/nodes/restarts.js";
 import { ManagerGroup } from "../manager-group.js";
 import { nodeId, TestCluster } from "../test-cluster.js";
@@ -54,6 +54,20 @@ test("tsctl's announcement outlasts new sessions, and expires if nobody withdraw
   t.is(restartAnnouncement(node()), undefined);
 });
 
+test("the level cannot rise while a node is being downgraded, also when its daemon announces the restart", async (t) => {
+  const { cluster, node } = await oneNode(t);
+  const outdated = () => levelObstacles([node()], FIRST_LEVEL).outdated.length;
+  t.is(outdated(), 0);
+  await cluster.manager.store.update((tx) => {
+    const own = tx.get("node", nodeId(1))!;
+    tx.update("node", { ...own, spec: withAnnouncement(own.spec, `${FOR_DOWNGRADE}now`) });
+  });
+  t.is(outdated(), 1);
+  await cluster.call(RestartsService.announce, { instance: "old" });
+  await cluster.pass(60_000, []);
+  t.is(outdated(), 1);
+});
+
 test("a node cannot store arbitrary text as its announcement", async (t) => {
   const { cluster } = await oneNode(t);
   await t.throwsAsync(cluster.call(RestartsService.announce, { instance: "x".repeat(65) }), {
@@ -76,15 +90,8 @@ test("the long heartbeat period is undone exactly, also after a second run, unle
   t.is(withLongPeriod(withSeconds(60)), undefined);
 });
 
-test("under older managers the period returns in steps that they tolerate", (t) => {
-  const stepsFrom = (spec: ClusterSpec): readonly number[] => {
-    const next = withShorterPeriod(spec);
-    return next ? [periodMs(next), ...stepsFrom(next)] : [];
-  };
-  t.deepEqual(stepsFrom(withLongPeriod(withSeconds(5))!), [16_000, 6400, 5000]);
-  t.deepEqual(stepsFrom(withLongPeriod(withSeconds(16))!), [16_000]);
-  t.deepEqual(stepsFrom(withSeconds(9, withLongPeriod(withSeconds(5)))), [9000]);
-  t.deepEqual(stepsFrom(withSeconds(40)), []);
+test("a stored period that an old tsctl had begun to shorten is undone too", (t) => {
+  t.deepEqual(withOwnPeriod(withSeconds(16, withLongPeriod(withSeconds(5)))), withSeconds(5));
 });
 
 test("a new leader restores the heartbeat period that an interrupted upgrade has left", async (t) => {

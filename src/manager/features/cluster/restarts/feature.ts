@@ -1,6 +1,6 @@
 /** Stores the restarts that daemons announce, and removes what an interrupted `tsctl upgrade` has left. See docs/design/absent-daemons.md. */
 import { RestartsService } from "../../../../api/generated/tswarm/v1/restarts.js";
-import { BY_DAEMON, needsSteps, withAnnouncement, withOwnPeriod } from "../../../../model/nodes/restarts.js";
+import { BY_DAEMON, isBeingDowngraded, withAnnouncement, withOwnPeriod } from "../../../../model/nodes/restarts.js";
 import { invalidArgument } from "../../../../rpc/status-error.js";
 import type { Store } from "../../../../store/store.js";
 import { existing } from "../../../calls/refusals.js";
@@ -25,6 +25,7 @@ function announcements(context: FeatureContext) {
         );
       await context.store.update((tx) => {
         const node = existing(tx, "node", nodeId);
+        if (isBeingDowngraded(node)) return;
         tx.update("node", { ...node, spec: withAnnouncement(node.spec, BY_DAEMON + instance) });
       });
       return {};
@@ -32,11 +33,11 @@ function announcements(context: FeatureContext) {
   });
 }
 
-/** This leader knows announcements, so the longer heartbeat period for an earlier one is no longer needed. */
+/** This leader knows announcements, so the longer heartbeat period for Docker's leader is no longer needed. */
 async function restorePeriod(store: Store): Promise<void> {
   await store.update((tx) => {
     const [cluster] = tx.all("cluster");
     const spec = withOwnPeriod(cluster?.spec);
-    if (cluster && spec && !needsSteps(tx.all("node"))) tx.update("cluster", { ...cluster, spec });
+    if (cluster && spec) tx.update("cluster", { ...cluster, spec });
   });
 }
