@@ -28,6 +28,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "daemon/released-projects",
     "daemon/released-stack",
     "daemon/released-state",
+    "daemon/released-variables",
     "https/first-application",
     "migrate/docker-state/recorded",
     "migrate/docker-state/recorded-leader",

@@ -40,8 +40,13 @@ function lendMountPoints(t: ExecutionContext): void {
 interface Start {
   /** Whether the state comes from the release's backup of it, and not from its state directory. */
   readonly isRestored?: boolean;
-  /** The engine is empty but for the image `bb:1`. */
+  /** The time up to which the newest backup of the state is taken. */
+  readonly restoredAt?: string;
+  /** The engine is empty but for the image `bb:1`, and those of `images`. */
   readonly hasEngine?: boolean;
+  readonly images?: readonly Buffer[];
+  /** The names of empty anonymous volumes that the engine gets. */
+  readonly anonymousVolumes?: readonly string[];
   /** The archive, if it is not the repository's. */
   readonly file?: string;
   /** The folders of the archive that were in /srv. */
@@ -58,7 +63,15 @@ export class ReleasedHost {
   static async start(
     t: ExecutionContext,
     commit: string,
-    { isRestored, hasEngine = true, file = archiveOf(commit), projects = [] }: Start = {},
+    {
+      isRestored,
+      restoredAt,
+      hasEngine = true,
+      images = [],
+      anonymousVolumes = [],
+      file = archiveOf(commit),
+      projects = [],
+    }: Start = {},
   ): Promise<ReleasedHost> {
     t.timeout(600_000);
     const archive = ReleasedArchive.unpack(t, file);
@@ -80,12 +93,18 @@ export class ReleasedHost {
     await cluster.engines.start(cluster.hosts);
     await cluster.engines.separate(cluster.hosts);
     await cluster.engines.load(makeImage({ tags: ["bb:1"], ...release("shop") }));
+    for (const image of images) await cluster.engines.load(image);
+    for (const name of anonymousVolumes) {
+      const docker = ["docker", "--host", `unix://${cluster.engines.of(HOST).socket}`];
+      cluster.run(HOST, [...docker, "volume", "create", "--label", "com.docker.volume.anonymous", name]);
+    }
     for (const name of targets) cluster.run(HOST, ["mount", "--bind", archive.path(name), `/run/${name}`]);
     // The stack of 2b5ef5b7 has a bind mount there.
     cluster.run(HOST, ["mount", "-t", "tmpfs", "-o", "mode=755", "srv", "/srv"]);
     for (const name of projects) cluster.run(HOST, ["cp", "--archive", archive.path(name), "/srv"]);
     const stateDir = join(cluster.directory, HOST);
     const backup = ["--repository", "/run/backup", "--key-file", archive.path("recovery.key")];
+    if (restoredAt) backup.push("--at", restoredAt);
     if (isRestored) cluster.run(HOST, [DAEMON, "restore", "-d", stateDir, ...backup]);
     else renameSync(archive.path(`${HOST}/state`), stateDir);
     await cluster.startDaemon(HOST);

@@ -1,4 +1,4 @@
-/** Runs the images that releases have stored. These contain busybox, so the complete archives are kept beside the repository. */
+/** Runs the images and restores the backups that only the complete archives have. Those contain busybox, so they are kept beside the repository. */
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { readdirSync } from "node:fs";
@@ -8,7 +8,7 @@ import { untilSeen } from "../../scripts/fabric/poll.js";
 import { PROJECT } from "../sources.js";
 import { HOST, ReleasedHost } from "./released-host.js";
 import { ARCHIVES, archiveOf } from "./released-list.js";
-import { hasBlog, hasObjects } from "./released-objects.js";
+import { hasBlog, hasObjects, hasThreeStacks } from "./released-objects.js";
 
 const completeArchive = (commit: string): string => join(PROJECT, "../shared/released", commit, "state.tgz");
 
@@ -163,3 +163,8 @@ for (const [commit, check] of [
     hasLayers(t, host);
   });
 }
+
+test.serial("a cluster comes back from the last backup that 6121a6a1a made of its state", async (t) => {
+  const file = completeArchive("6121a6a1a");
+  hasThreeStacks(t, await ReleasedHost.start(t, "6121a6a1a", { file, isRestored: true, hasEngine: false }));
+});

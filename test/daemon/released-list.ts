@@ -4,7 +4,7 @@ import { PROJECT } from "../sources.js";
 
 interface Entry {
   readonly sha256: string;
-  /** The members that contain busybox, and that only the complete archive has. */
+  /** The members that only the complete archive has, because they contain busybox or are too large. */
   readonly leftOut: readonly string[];
 }
 
@@ -31,6 +31,16 @@ export const ARCHIVES: Readonly<Record<string, Entry>> = {
     ],
   },
   "8e0b8e6f": { sha256: "c84ea405a734ffed798c87ac00a38aa6194fa33c5077a57c9cf457aa722848ef", leftOut: [] },
+  "6121a6a1a": {
+    sha256: "6ee94cf8fdd4747cc8808da9973f3dbb633fa5016e33570b99cb075f01014b71",
+    leftOut: [
+      "backup/cluster/data/40/407ccca135e8070edae11be63dc81998e59815a64dcb50cf7a5328470c20954d",
+      "backup/cluster/data/4a/4ac3790194726d09edff0460eb261c89bf6f39e36b0de74cbe149297d6bc589f",
+      "backup/cluster/data/6f/6f02334849a61c9471d5a6c69a65c3b9cf06d2a0c1830ef9ff35f3f22d204e61",
+      "backup/cluster/data/ba/ba169b90c5b6b8a21783274c1c56d71beb951e6931149a5563386ee04caed0ae",
+      "backup/cluster/data/e4/e40b9e46f361c46036dbefd9f84a358f7490f5d4ce090b6f0ac9fefd138e09cf",
+    ],
+  },
 };
 
 export function archiveOf(commit: string): string {

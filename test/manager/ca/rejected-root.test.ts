@@ -1,6 +1,6 @@
 /**
  * Tests the way back from a root with a name constraint, in this process and over real TLS. The store and the disks get
- * what 0.6.0 wrote to them; test/cluster/rejected-root.test.ts lets that release do it.
+ * what 0.6.0 wrote to them.
  */
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
