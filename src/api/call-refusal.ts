@@ -4,7 +4,6 @@ export interface CallRefusal {
     | "docker-leader" // Only a tswarm leader can do this, and one of Docker's managers leads.
     | "in-use" // The secret, config or network cannot be removed while something uses it.
     | "sibling-node" // The volume can only move to a node that has another budget member.
-    | "node-lacks-call" // The version of the node to which the call was passed on does not have it.
     | "lost-image" // No node that is up has a layer of the cluster's image, so it must be pushed again.
     | `${"missing" | "unexecutable"}-command` // The program of a one-off task cannot be started.
     | "faulty-backup" // A failed backup has left a snapshot in the repository that must not be restored.

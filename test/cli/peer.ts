@@ -4,7 +4,6 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Server, type ServerCredentials, type ServerUnaryCall, type sendUnaryData, status } from "@grpc/grpc-js";
-import type { CallRefusal } from "../../src/api/call-refusal.js";
 import { CAService } from "../../src/api/generated/docker/swarmkit/v1/ca.js";
 import {
   ControlService,
@@ -40,21 +39,13 @@ import { SchedulesService } from "../../src/api/generated/tswarm/v1/schedules.js
 import { SilencesService } from "../../src/api/generated/tswarm/v1/silences.js";
 import { VolumePinsService } from "../../src/api/generated/tswarm/v1/volume_pins.js";
 import { NodeVolume, VolumeAccessService } from "../../src/api/generated/tswarm/v1/volumes.js";
-import { failureStatus } from "../../src/rpc/status-error.js";
+import { failureStatus, StatusError } from "../../src/rpc/status-error.js";
 import { selfSignedCertificate } from "../../src/security/pki/self-signed.js";
 import { serverCredentials } from "../../src/security/transport.js";
 import { listen } from "../rpc/listen.js";
 
 /** A refusal that a handler throws. */
-export class Refusal extends Error {
-  constructor(
-    readonly code: status,
-    message: string,
-    readonly refusal?: CallRefusal,
-  ) {
-    super(message);
-  }
-}
+export class Refusal extends StatusError {}
 
 type Handler = (request: never) => object;
 

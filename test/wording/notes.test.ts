@@ -37,7 +37,7 @@ test("a closed route and a missing fallback are told apart", async (t) => {
     tx.create("service", routedService("b", { "tswarm.http.host": "b.test", "tswarm.http.fallback": "gone" }));
   });
   const { unmet } = store.view(code.routeTable);
-  t.like(unmet, [{}, { closure: undefined, hasRemedy: true }]);
+  t.like(unmet[1], { closure: undefined, hasRemedy: true });
   t.regex(unmet[0]?.closure?.command ?? "", / sso /);
 });
 

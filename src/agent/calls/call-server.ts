@@ -87,9 +87,7 @@ export class CallServer {
       throw resourceExhausted(`too many concurrent requests to this node (limit: ${MAX_CALLS})`);
     const handler = this.#handlers.get(method);
     if (handler) return handler;
-    throw unimplemented(`the node's tswarm does not support ${method.slice(1)}; upgrade the node`, {
-      kind: "node-lacks-call",
-    });
+    throw unimplemented(`the node's tswarm does not support ${method.slice(1)}; upgrade the node`);
   }
 }
 

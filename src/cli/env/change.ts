@@ -5,15 +5,17 @@ import { ChangeVariablesRequest, ProjectVariablesService } from "../../api/gener
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import { counted } from "../../model/text/format.js";
 import { tsctl } from "../../model/text/shell-quote.js";
+import { unlessStatus } from "../../operations/connection.js";
 import { listServices } from "../../operations/objects.js";
-import { requireSupport } from "../../operations/volumes/pins.js";
+import { Status } from "../../operations/rpc-status.js";
 import type { CommandDefinition } from "../command-maker.js";
+import { CommandError } from "../failure.js";
 import type { Invocation } from "../invocation.js";
 import { printChanged } from "../render/list.js";
 import { markAnswers } from "../short-help.js";
 import { searchProject } from "../up/project-flags.js";
 import { refuseReplacedImport } from "../up/replaced-values.js";
-import { addProjectFlag, projectArguments, projectName, STORING } from "./project.js";
+import { addProjectFlag, projectArguments, projectName } from "./project.js";
 import { givenValues, importedValues } from "./values.js";
 
 export const ENV_SET_COMMAND: CommandDefinition = {
@@ -65,7 +67,13 @@ async function change(
   const connection = await invocation.connect();
   const services = await listServices(connection, { labels: { [STACK_LABEL]: project } });
   const call = connection.call(ProjectVariablesService.changeVariables, ChangeVariablesRequest.fromPartial(wanted));
-  const { changedNames } = await requireSupport(STORING, call);
+  const answer = await unlessStatus(Status.UNIMPLEMENTED, call);
+  if (!answer) {
+    throw new CommandError(
+      "storing a project's variables is not possible while one of Docker's managers is the leader; run \"tsctl migrate host\" on all managers first",
+    );
+  }
+  const { changedNames } = answer;
   printChanged(
     invocation,
     changedNames.map((name) => ({ id: name, name })),

@@ -99,7 +99,8 @@ async function moveAll(
 ): Promise<void> {
   const tried = new Set<string>();
   for (;;) {
-    const next = await nextVolume(connection, node, await listPins(connection), staying);
+    const pins = await connection.call(VolumePinsService.listPins, {});
+    const next = await nextVolume(connection, node, pins, staying);
     if (next === undefined) return;
     if (tried.has(next))
       throw new ClientError(

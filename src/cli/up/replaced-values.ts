@@ -17,7 +17,6 @@ import { firstFew } from "../../model/text/format.js";
 import { readWorkload } from "../../model/workload.js";
 import { type Connection, hasStatus, unlessStatus } from "../../operations/connection.js";
 import { Status } from "../../operations/rpc-status.js";
-import { unlessOutdated } from "../../operations/volumes/pins.js";
 import { nameOf, readLiveObjects } from "../../rollout/plan/live-stack.js";
 import type { StackPlan } from "../../rollout/plan/plan.js";
 import { shortDigest } from "../../rollout/plan/service-values.js";
@@ -188,7 +187,7 @@ function checkoutId({ directory }: Checkout): string {
 
 /** A leader that runs Docker keeps no history, and a client without full access can change no value. */
 function ifGuarded<Response>(call: Promise<Response>): Promise<Response | undefined> {
-  return unlessStatus(Status.PERMISSION_DENIED, unlessOutdated(call));
+  return unlessStatus(Status.PERMISSION_DENIED, unlessStatus(Status.UNIMPLEMENTED, call));
 }
 
 function changedEnvironment({ services }: StackPlan): readonly string[] {

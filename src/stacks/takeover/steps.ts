@@ -14,13 +14,12 @@ import { mountAt } from "../../model/stacks/project-files.js";
 import { takeoverTag } from "../../model/stacks/takeover-tag.js";
 import { boundDevice, hostPathOf } from "../../model/volumes/volume-directories.js";
 import { containerOf, mountsOf } from "../../model/workload.js";
-import { type Connection, hasStatus } from "../../operations/connection.js";
+import { type Connection, hasStatus, unlessStatus } from "../../operations/connection.js";
 import { ClientError } from "../../operations/failure.js";
 import { askEachNode } from "../../operations/nodes/ask-each-node.js";
 import { byName, listNodes } from "../../operations/objects.js";
 import { patientConnection } from "../../operations/patient-connection.js";
 import { Status } from "../../operations/rpc-status.js";
-import { unlessOutdated } from "../../operations/volumes/pins.js";
 import { findStack } from "../../rollout/clean-up.js";
 import { prepareNewService } from "../../rollout/prepare-new-service.js";
 import type { Stack } from "../../rollout/stack.js";
@@ -112,7 +111,9 @@ export async function undoTakeover(
       "this command stops, because another tsctl command has continued the takeover from Docker Compose in the meantime",
     );
   // A deployment outlives the client that has submitted it, and would create further services.
-  for (const { deployment } of (await unlessOutdated(given.call(DeploymentsService.list, { stack })))?.entries ?? []) {
+  for (const { deployment } of (
+    await unlessStatus(Status.UNIMPLEMENTED, given.call(DeploymentsService.list, { stack }))
+  )?.entries ?? []) {
     const request = { id: deployment!.id, stack, cursor: "", hasSeenFailure: true, interrupts: true };
     if (!isOver(deployment!)) await connection.call(DeploymentsService.follow, request);
   }
