@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { Node } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
-import { NodeSpec_Availability } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
+import { ContainerSpec, NodeSpec_Availability } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole, NodeStatus_State } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { draftService } from "../../src/cli/service/spec/create.js";
 import { readServiceUpdate } from "../../src/cli/service/spec/update.js";
@@ -11,7 +11,7 @@ import { CHANGES } from "../../src/manager/features/monitoring/history/lanes.js"
 import { oneLine } from "../../src/model/text/message-parts.js";
 import { checkChange } from "../../src/operations/volumes/check-service.js";
 import { OLDER_AGENT } from "../load-balancer-labels.js";
-import { database, FROM, LONG, report, TO, WITHOUT_NFTABLES } from "../manager/allow-lists/bed.js";
+import { database, FROM, LONG, TO, WITHOUT_NFTABLES } from "../manager/allow-lists/bed.js";
 import { app, startShop } from "../manager/deployments/shop.js";
 import type { TestCluster } from "../manager/test-cluster.js";
 
@@ -232,7 +232,9 @@ test("every client refuses a first list while a Docker manager could lead", asyn
   const docker = Node.fromPartial({ id: "m2", role: NodeRole.MANAGER, description });
   await cluster.manager.store.update((tx) => tx.create("node", docker));
   const connection = cluster.connect(t);
-  const change = { current: undefined, spec: database({ [TO]: "none" }) };
+  const spec = database({ [TO]: "none" });
+  const runtime = { $case: "container", value: ContainerSpec.fromPartial({ image: "db:1" }) } as const;
+  const change = { current: undefined, spec: { ...spec, task: { ...spec.task!, runtime } } };
   await t.throwsAsync(checkChange(connection, change, { declaredVolumes: async () => [] }), {
     message: /tswarm.allow-to needs tswarm on all managers, .* on m2 first/,
   });

@@ -152,9 +152,10 @@ test("one of Docker's nodes makes no backup, and backups and such a manager excl
   const fresh = { labels: NIGHTLY, volumes: ["fresh"] };
   t.regex(
     (await check(world, fresh)).join(),
-    /^volume fresh may be created on a node that cannot back it up.*; node b runs/,
+    /,volume fresh may be created on a node that cannot back it up.*; node b runs/,
   );
-  t.deepEqual(await check(world, { ...fresh, task: { placement: { constraints: ["node.id!=b"] } } }), []);
+  const elsewhere = await check(world, { ...fresh, task: { placement: { constraints: ["node.id!=b"] } } });
+  t.regex(elsewhere.join("\n"), /^tswarm cannot check whether volume fresh exists on b, .*$/);
   t.throws(() => store.view((read) => checkPromotion(read, read.get("node", "b")!, FEATURES)), {
     message: /cannot be a manager while backup target nas exists/,
   });

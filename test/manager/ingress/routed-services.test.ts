@@ -28,6 +28,7 @@ import { seededBytes } from "../manual-clock.js";
 import { type PartialServiceSpec, processService, TestCluster } from "../test-cluster.js";
 
 const { FAILED_PRECONDITION, INVALID_ARGUMENT } = status;
+const CONTAINER = { runtime: { $case: "container", value: { image: `a@sha256:${"0".repeat(64)}` } } } as const;
 type Values = Readonly<Record<string, string>>;
 
 function labelsOf(values: Values): Record<string, string> {
@@ -129,7 +130,7 @@ test("what cannot work is refused by name, unless it is stored already", async (
   ] as const;
   for (const [spec, text] of cases) await refusedAs(t, cluster.createService(spec), INVALID_ARGUMENT, text);
 
-  const { id } = await cluster.createService(routed("web"));
+  const { id } = await cluster.createService(routed("web", {}, { task: CONTAINER }));
   const removal = () => cluster.call(ControlService.removeNetwork, { networkId: ingressId(cluster), name: "" });
   await refusedAs(t, removal(), FAILED_PRECONDITION, /cannot be removed: service web has HTTP routes over it$/);
   const docker = Node.fromPartial({
@@ -270,14 +271,11 @@ test("a routed task waits for an address of the ingress network, and for a node 
       tx.create("node", Node.fromPartial({ id: `n${at}`, description, spec: {}, status: { state: NodeState.READY } }));
     }
   });
-  const task = { runtime: { $case: "container", value: { image: `a@sha256:${"0".repeat(64)}` } } } as const;
-  const { id } = await cluster.createService(routed("web", {}, { task }, 6));
+  const { id } = await cluster.createService(routed("web", {}, { task: CONTAINER }, 6));
   const has = (text: RegExp) => cluster.tasks(id).some((one) => text.test(one.status?.err ?? ""));
   await cluster.until("addresses run out", () =>
     has(/^no available IP addresses in network ingress .* "The ingress network" in docs\/larger-networks\.md$/),
   );
-  await cluster.until("no node fits", () =>
-    has(/Docker runs on 1 node; missing plugin on 1 node.*the label tswarm.http.host$/),
-  );
+  await cluster.until("no node fits", () => has(/Docker runs on 1 node.*the label tswarm.http.host$/));
   t.deepEqual(cluster.service(id)!.endpoint?.virtualIps, []);
 });
