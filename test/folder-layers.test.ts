@@ -168,10 +168,10 @@ const FEATURES: readonly Folder[] = [
   ...independent("monitoring", "failure-logs handshakes"),
   ...independent(
     "networks",
-    "attachable default-encryption host-gateway ipv6-egress internal-dns lan-networks load-balancing native-ipv6 publish-addresses shared-addresses",
+    "attachable default-encryption ipv6-egress internal-dns load-balancing native-ipv6 publish-addresses shared-addresses",
   ),
   ...independent("stacks", "migration-holds project-files project-defaults compose-meaning hostnames"),
-  ...independent("tasks", "lifecycle-hooks readiness schedules secret-variables sockets system-paths tmpfs-owners"),
+  ...independent("tasks", "lifecycle-hooks readiness schedules secret-variables sockets tmpfs-owners"),
   {
     folder: "features/monitoring/local-view",
     imports: `${CORE} ca`,

@@ -1,14 +1,12 @@
 /** The engine labels by which agents describe their load balancers. */
-const CURRENT = { "tswarm.features": "load-balancing" };
+import { AGENT_LABELS } from "./agent-labels.js";
 
-export const OLDER_AGENT = { "tswarm.load-balancer": "nftables" };
 export const NFTABLES_AGENT = {
-  ...CURRENT,
-  ...OLDER_AGENT,
+  ...AGENT_LABELS,
   "tswarm.load-balancer.algorithms": "round-robin,source-hash",
 };
 export const IPVS_AGENT = {
-  ...CURRENT,
+  ...AGENT_LABELS,
   "tswarm.load-balancer": "ipvs",
   "tswarm.load-balancer.algorithms": "round-robin,source-hash,least-connections",
 };

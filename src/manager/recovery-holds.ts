@@ -1,7 +1,7 @@
 /** Reads what is held after a recovery. The feature `cluster/recovery` writes the record; the core obeys it. */
 import { type NetworkAddress, Recovery } from "../api/generated/tswarm/v1/recovery.js";
 import { getOrAdd } from "../async/get-or-add.js";
-import { hasFeature } from "../model/labels/node-labels.js";
+import { isTswarmAgent } from "../model/labels/node-labels.js";
 import type { StoreEvent } from "../store/change.js";
 import type { StoreReader } from "../store/tables.js";
 import { Records } from "./resource-records.js";
@@ -26,10 +26,10 @@ export function isHeld(read: StoreReader, serviceId: string): boolean {
   return getOrAdd(heldIds, recovery, () => new Set(recovery.services.map(({ id }) => id))).has(serviceId);
 }
 
-/** Whether a node must be sent nothing of the recovered state yet. An older agent could neither report nor keep. */
+/** Whether a node must be sent nothing of the recovered state yet. One of Docker's could neither report nor keep. */
 export function isUnheard(read: StoreReader, nodeId: string): boolean {
   if (!recoveryOf(read)?.unheardNodeIds.includes(nodeId)) return false;
-  return hasFeature(read.get("node", nodeId)?.description, "recovery-holds");
+  return isTswarmAgent(read.get("node", nodeId)?.description);
 }
 
 export function heldAddresses(read: StoreReader): readonly NetworkAddress[] {

@@ -1,4 +1,4 @@
-/** Stores records as Resource objects. Managers of earlier releases keep those without reading them, but could not decode a new kind of object. */
+/** Stores records as Resource objects. Docker's managers keep those without reading them, but could not decode a new kind of object. */
 
 import type { Resource } from "../api/generated/docker/swarmkit/v1/objects.js";
 import { getOrAdd } from "../async/get-or-add.js";

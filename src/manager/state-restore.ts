@@ -11,7 +11,7 @@ export interface StateRestore {
   readonly timeMs: number;
   /** Whether the copy runs beside the original, and must not act in its place. */
   readonly isRehearsal: boolean;
-  /** The manager that made the backup, whose place the host takes. Releases up to 0.4.0 did not note it. */
+  /** The manager that made the backup, whose place the host takes. A backup of 0.4.0 or earlier does not name it. */
   readonly nodeId?: string;
 }
 

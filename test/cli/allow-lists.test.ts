@@ -10,7 +10,6 @@ import { readServiceUpdate } from "../../src/cli/service/spec/update.js";
 import { CHANGES } from "../../src/manager/features/monitoring/history/lanes.js";
 import { oneLine } from "../../src/model/text/message-parts.js";
 import { checkChange } from "../../src/operations/volumes/check-service.js";
-import { OLDER_AGENT } from "../load-balancer-labels.js";
 import { database, FROM, LONG, TO, WITHOUT_NFTABLES } from "../manager/allow-lists/bed.js";
 import { app, startShop } from "../manager/deployments/shop.js";
 import type { TestCluster } from "../manager/test-cluster.js";
@@ -118,10 +117,10 @@ test("a changed list warns of a node that is down", async (t) => {
 
 test("a port that gets a list warns of the nodes that close it", async (t) => {
   const { cluster, run, deploy } = await startShop(t);
-  const nodes = { old: OLDER_AGENT, legacy: WITHOUT_NFTABLES };
+  const nodes = { docker: { engineVersion: "28.5.2" }, legacy: { labels: WITHOUT_NFTABLES } };
   await cluster.manager.store.update((tx) => {
-    for (const [id, labels] of Object.entries(nodes)) {
-      const description = { hostname: id, engine: { labels } };
+    for (const [id, engine] of Object.entries(nodes)) {
+      const description = { hostname: id, engine };
       tx.create("node", Node.fromPartial({ id, description, spec: { availability: NodeSpec_Availability.DRAIN } }));
     }
   });
@@ -133,7 +132,7 @@ test("a port that gets a list warns of the nodes that close it", async (t) => {
     ]
       .map(([, node, port, needed]) => `${port} on ${node}: ${needed}`)
       .sort();
-  const onBoth = (port: string) => [`port ${port} on legacy: nf_tables`, `port ${port} on old: tswarm`];
+  const onBoth = (port: string) => [`port ${port} on docker: tswarm`, `port ${port} on legacy: nf_tables`];
   const update = "service update --detach db";
   t.deepEqual(await closed(`${CREATE} -p 5432:5432`), []);
   t.deepEqual(await closed(`${update} --allow-from-add 10.0.0.1`), onBoth("5432/tcp"));

@@ -136,7 +136,7 @@ test("no command writes anything that a Docker leader would ignore", async (t) =
     `service create --detach --name db --no-resolve-image --image db ${labels("--container-label")}`,
     `service update --detach shop_db ${labels("--container-label-add")}`,
   ]) {
-    t.regex(oneLine((await run(line, 1)).stderr), /needs tswarm on all managers, because .* on host1 first\n$/, line);
+    t.regex(oneLine((await run(line, 1)).stderr), /needs tswarm on all managers, because .* on host1 first\n/, line);
     t.deepEqual(stored(), before, line);
   }
   await run("service scale --detach shop_kept=2");

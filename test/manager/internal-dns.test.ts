@@ -5,8 +5,6 @@ import { ControlService } from "../../src/api/generated/docker/swarmkit/v1/contr
 import { Network, Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { ClusterSpec, NetworkSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { attachedNetworkToJson, networkToJson } from "../../src/engine-api/swarm/convert/network.js";
-import { FEATURES } from "../../src/manager/features.js";
-import { neededPlugins } from "../../src/manager/scheduler/plugins.js";
 import {
   hasClosedDns,
   INTERNAL_DNS_LABEL,
@@ -50,8 +48,6 @@ for (const [title, networks, ports, closedWith] of [
       const cluster = ClusterSpec.fromPartial({ annotations: { labels: { [INTERNAL_DNS_LABEL]: setting } } });
       const task = withInternalDns(given, cluster);
       t.is(hasClosedDns(task), closedWith.includes(setting), setting);
-      const needsNewNode = neededPlugins(task, FEATURES).some(({ name }) => name === "internal-dns");
-      t.is(needsNewNode, setting === "closed" && closedWith !== "", setting);
     }
   });
 }
@@ -85,10 +81,10 @@ test("only the setting closes an existing network, and only for new tasks", asyn
   );
 });
 
-test("the setting is refused when it is wrong, and while a manager is older", async (t) => {
+test("the setting is refused when it is wrong, and while a manager runs Docker", async (t) => {
   const cluster = await TestCluster.start(t, 0);
   await refusedAs(t, set(cluster, "off"), status.INVALID_ARGUMENT, /"off" is not auto, closed or open/);
-  await cluster.addOlderManager();
-  await refusedAs(t, set(cluster, "closed"), status.FAILED_PRECONDITION, /upgrade n1 first/);
+  await cluster.addDockerManager();
+  await refusedAs(t, set(cluster, "closed"), status.FAILED_PRECONDITION, /on n1 first/);
   await t.notThrowsAsync(set(cluster, "auto"));
 });

@@ -1,12 +1,11 @@
 /** Tests which tasks the managers give a way out by IPv6, and when they refuse the settings. */
+
 import { status } from "@grpc/grpc-js";
 import test from "ava";
 import { ControlService } from "../../src/api/generated/docker/swarmkit/v1/control.js";
 import { Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { ClusterSpec, NetworkSpec, ServiceSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
-import { FEATURES } from "../../src/manager/features.js";
-import { hasPlugins, neededPlugins } from "../../src/manager/scheduler/plugins.js";
-import { serviceLimits } from "../../src/model/docker/docker-limits.js";
+import { serviceLimits, whyNotOnDocker } from "../../src/model/docker/docker-limits.js";
 import {
   CONTAINER_EGRESS_LABEL,
   IPV6_EGRESS_LABEL,
@@ -98,20 +97,19 @@ test("an upgraded cluster opens new networks only, and its setting changes no ta
   t.deepEqual([closed(), fresh(), opened()], [[undefined], ["all-hosts"], ["all-hosts"]]);
 });
 
-test("the settings are refused when they are wrong, and while a manager is older", async (t) => {
+test("the settings are refused when they are wrong, and while a manager runs Docker", async (t) => {
   const cluster = await TestCluster.start(t, 0);
   const { FAILED_PRECONDITION, INVALID_ARGUMENT } = status;
   await refusedAs(t, setEgress(cluster, "on"), INVALID_ARGUMENT, /"on" is not true or false/);
   await refusedAs(t, cluster.createService(mail(asking("no"))), INVALID_ARGUMENT, /"no" is not true or false/);
   const misplaced = processService("mail", 0, { annotations: { name: "mail", ...asking("false") } });
   await refusedAs(t, cluster.createService(misplaced), INVALID_ARGUMENT, /set it on the container/);
-  const older = await cluster.addOlderManager();
+  await cluster.addDockerManager();
   await setEgress(cluster, "false");
-  await refusedAs(t, setEgress(cluster, "true"), FAILED_PRECONDITION, /upgrade n1 first/);
-  await refusedAs(t, cluster.createService(mail(asking("true"))), FAILED_PRECONDITION, /upgrade n1 first/);
+  await refusedAs(t, setEgress(cluster, "true"), FAILED_PRECONDITION, /on n1 first/);
+  await refusedAs(t, cluster.createService(mail(asking("true"))), FAILED_PRECONDITION, /on n1 first/);
   await t.notThrowsAsync(cluster.createService(mail(asking("false"))));
-  const fits = (value: string) =>
-    hasPlugins(neededPlugins(Task.fromPartial({ spec: mail(asking(value)).task }), FEATURES), older);
+  const fits = (value: string) => whyNotOnDocker(mail(asking(value)).task, []) === undefined;
   t.deepEqual([fits("true"), fits("false")], [false, true]);
 });
 

@@ -4,14 +4,13 @@ import test from "ava";
 import { ControlService } from "../../src/api/generated/docker/swarmkit/v1/control.js";
 import { Network, Node, Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NetworkSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
-import { NodeRole, PortConfig_PublishMode } from "../../src/api/generated/docker/swarmkit/v1/types.js";
+import { PortConfig_PublishMode } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { checkNetworkSpec } from "../../src/manager/control/validation/network-spec.js";
-import { checkPromotion } from "../../src/manager/docker-guards/feature-use.js";
 import { FEATURES } from "../../src/manager/features.js";
 import { hasPlugins, neededPlugins } from "../../src/manager/scheduler/plugins.js";
 import { whyNotOnDocker } from "../../src/model/docker/docker-limits.js";
 import { DEFAULT_ENCRYPTION_LABEL } from "../../src/model/encryption/default-encryption.js";
-import { FEATURES_LABEL, LOAD_BALANCER_LABEL } from "../../src/model/labels/node-labels.js";
+import { LOAD_BALANCER_LABEL } from "../../src/model/labels/node-labels.js";
 import { CONFIG_PLUGIN } from "../../src/model/network/lan-networks.js";
 import { settingsWithoutEffect } from "../../src/model/without-effect.js";
 import { processService, TestCluster } from "./test-cluster.js";
@@ -48,7 +47,7 @@ test("a task needs the driver and the configuration, which only tswarm's nodes r
     ["both", { labels: AGENT, plugins: [macvlan, config("wired")] }, true],
     ["another configuration", { labels: AGENT, plugins: [macvlan, config("other")] }, false],
     ["no configuration", { labels: AGENT, plugins: [macvlan] }, false],
-    ["an earlier release", { labels: AGENT, plugins: [{ type: "Network", name: "overlay" }] }, false],
+    ["no driver", { labels: AGENT, plugins: [{ type: "Network", name: "overlay" }] }, false],
     ["Docker", { engineVersion: "28.5.2", plugins: [macvlan] }, true],
   ] as const) {
     const node = Node.fromPartial({ description: { engine: { ...engine, plugins: [...engine.plugins] } } });
@@ -64,17 +63,13 @@ test("a port in host mode gets a warning", (t) => {
   t.regex(settingsWithoutEffect(spec, [networkOf(driver("macvlan"))]).join(), /^port 53 is not published in host mode/);
 });
 
-test("the network is not encrypted by default, takes no process, and is kept from older managers", async (t) => {
+test("the network is not encrypted by default, and takes no process", async (t) => {
   const cluster = await TestCluster.start(t, 0);
   const { store } = cluster.manager;
   await store.update((tx) => {
     const one = tx.all("cluster")[0]!;
     const annotations = { ...one.spec!.annotations!, labels: { [DEFAULT_ENCRYPTION_LABEL]: "ipsec" } };
     tx.update("cluster", { ...one, spec: { ...one.spec!, annotations } });
-  });
-  const older = Node.fromPartial({
-    id: "h2",
-    description: { hostname: "h2", engine: { labels: { ...AGENT, [FEATURES_LABEL]: "default-encryption" } } },
   });
   const { spec } = await cluster.createNetwork("lan", { ...driver("macvlan"), ...FROM });
   t.deepEqual(spec?.driverConfig?.options, {});
@@ -83,7 +78,4 @@ test("the network is not encrypted by default, takes no process, and is kept fro
     code: status.UNIMPLEMENTED,
     message: /only containers can be on the macvlan network lan$/,
   });
-  t.throws(() => store.view((read) => checkPromotion(read, older, FEATURES)), { message: /the macvlan network lan/ });
-  await store.update((tx) => tx.create("node", { ...older, role: NodeRole.MANAGER }));
-  await t.throwsAsync(cluster.createNetwork("more", driver("ipvlan")), { message: /ipvlan needs .*upgrade h2 first$/ });
 });

@@ -9,12 +9,11 @@ import { PortConfig_PublishMode as PublishMode } from "../../src/api/generated/d
 import { checkPromotion } from "../../src/manager/docker-guards/feature-use.js";
 import { FEATURES } from "../../src/manager/features.js";
 import { DirtyCheck } from "../../src/manager/orchestrator/dirty.js";
-import { hasPlugins, neededPlugins } from "../../src/manager/scheduler/plugins.js";
 import { requirementsOf } from "../../src/manager/scheduler/requirements.js";
 import { NATIVE_IPV6_LABEL } from "../../src/model/ports/native-ipv6.js";
 import { specWarnings } from "../../src/model/spec-warnings.js";
 import { newGuardedSetting } from "../../src/operations/warnings/guarded-settings.js";
-import { OLDER_AGENT } from "../load-balancer-labels.js";
+import { AGENT_LABELS } from "../agent-labels.js";
 import { refusedAs } from "./control/refused-as.js";
 import { type PartialServiceSpec, processService, TestCluster } from "./test-cluster.js";
 
@@ -27,12 +26,12 @@ function mail(value: string | undefined, publishMode = INGRESS, more: PartialSer
   return processService("mail", 0, { annotations, endpoint, ...more });
 }
 
-function node(labels: Record<string, string>, engineVersion = "0.3.0"): Node {
+function node(labels: Record<string, string>, engineVersion = "0.8.0"): Node {
   return Node.fromPartial({ id: "n", description: { hostname: "n1", engine: { engineVersion, labels } }, spec: {} });
 }
 
 function current(support: string): Node {
-  return node({ ...OLDER_AGENT, "tswarm.features": "native-ipv6", "tswarm.ipv6": support });
+  return node({ ...AGENT_LABELS, "tswarm.ipv6": support });
 }
 
 function taskOf(spec: ServiceSpec): Task {
@@ -49,7 +48,6 @@ for (const [four, six] of [
 }
 
 for (const [title, other, ofMesh, ofHost] of [
-  ["an older agent", node(OLDER_AGENT), /on n1 \(older agent\): upgrade tswarm there$/, /older agent/],
   ["Docker's", node({}, "28.5.2"), /on n1 \(Docker\): run "tsctl migrate host" there$/, /Docker/],
   ["without IPv6", current("none"), /no IPv6 in its kernel.*mode=host$/, undefined],
   ["that balances no IPv6", current("unbalanced"), /its load balancer has no IPv6/, undefined],
@@ -70,19 +68,17 @@ for (const [title, other, ofMesh, ofHost] of [
   });
 }
 
-test("an older node that joins later gets no task and no promotion, and does not keep the service from changing", async (t) => {
+test("a Docker node that joins later gets no task and no promotion, and does not keep the service from changing", async (t) => {
   const cluster = await TestCluster.start(t, 0);
   const { store } = cluster.manager;
   const { id } = await cluster.createService(mail("native"));
-  const old = node(OLDER_AGENT);
-  await store.update((tx) => tx.create("node", old));
+  const docker = node({}, "28.5.2");
+  await store.update((tx) => tx.create("node", docker));
   await t.notThrowsAsync(cluster.updateService(id, () => mail("native", INGRESS, { update: { parallelism: 2 } })));
-  t.throws(() => store.view((read) => checkPromotion(read, old, FEATURES)), { message: /tswarm.ports.ipv6/ });
+  t.throws(() => store.view((read) => checkPromotion(read, docker, FEATURES)), {
+    message: /runs Docker, and cannot be a manager while service mail/,
+  });
   const task = taskOf(mail("native"));
-  t.deepEqual(
-    [old, current("balanced")].map((one) => hasPlugins(neededPlugins(task, FEATURES), one)),
-    [false, true],
-  );
   t.like(requirementsOf(task, "spread", FEATURES), { needsIpv6: true, notOnDocker: "the label tswarm.ports.ipv6" });
   t.truthy(newGuardedSetting(mail("native"), mail("relay")));
 });

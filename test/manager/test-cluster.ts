@@ -18,7 +18,6 @@ import type { ManagerOptions } from "../../src/manager/manager-options.js";
 import type { Connection } from "../../src/operations/connection.js";
 import { callUnary, openChannel, type UnaryMethod } from "../../src/rpc/client-call.js";
 import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.js";
-import { OLDER_AGENT } from "../load-balancer-labels.js";
 import { MemoryDisk } from "../raft/disk/memory-disk.js";
 import { admit, agentIdentity, LONG_LIVED } from "./admitted-nodes.js";
 import { FakeAgent } from "./fake-agent.js";
@@ -121,9 +120,9 @@ export class TestCluster {
     return connection;
   }
 
-  /** Adds the record of a manager "n1", whose version has no features. */
-  async addOlderManager(): Promise<Node> {
-    const description = { hostname: "n1", engine: { engineVersion: "0.3.0", labels: OLDER_AGENT } };
+  /** Adds the record of one of Docker's managers, "n1". */
+  async addDockerManager(): Promise<Node> {
+    const description = { hostname: "n1", engine: { engineVersion: "28.5.2" } };
     const role = NodeRole.MANAGER;
     const node = Node.fromPartial({ id: "n", role, description, spec: { desiredRole: role } });
     await this.manager.store.update((tx) => tx.create("node", node));

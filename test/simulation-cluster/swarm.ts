@@ -1,8 +1,8 @@
 /** The managers and nodes of a simulated cluster, and the operator who adds and removes them. */
 import { NodeRole } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { newNode } from "../../src/manager/new-node.js";
-import { FEATURES, FEATURES_LABEL, LOAD_BALANCER_LABEL } from "../../src/model/labels/node-labels.js";
 import type { JoinResult, Member } from "../../src/raft/node/raft.js";
+import { AGENT_LABELS } from "../agent-labels.js";
 import { SimulatedRaftCluster } from "../simulation/cluster.js";
 import { SeededRandom } from "../simulation/random.js";
 import type { Manager, SimulatedHost } from "../simulation/simulated-host.js";
@@ -101,9 +101,8 @@ export class Swarm extends SimulatedRaftCluster {
     const kind = this.#random.chance(this.#swarmkit) ? "swarmkit" : "tswarm";
     const told = this.hosts.filter(({ hasRun, name: of }) => hasRun || of === "m1").map((host) => host.name);
     const { volumes, addresses } = this.#world;
-    // Other agents than tswarm's need an address of their own on each network.
-    const ofTswarm = addresses && { [LOAD_BALANCER_LABEL]: "nftables" };
-    const labels = (volumes ?? addresses) && { [FEATURES_LABEL]: FEATURES.join(), ...ofTswarm };
+    // Other agents than tswarm's take no volumes, and need an address of their own on each network.
+    const labels = (volumes ?? addresses) && AGENT_LABELS;
     const node = new AgentHost(this.#world, name, nodeId, kind, describeNode(name, this.#random, labels), told);
     this.nodes.push(node);
     node.startLater(this.#random.between(0, 2000));

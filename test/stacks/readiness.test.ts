@@ -1,11 +1,10 @@
 /** Follows the labels for unhealthy tasks and primaries from a Compose file to the manager's checks, and to the nodes that may apply them. */
 import test from "ava";
-import { Node, Service, Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { Node, Service } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { checkServiceSpec } from "../../src/manager/control/validation/service-spec.js";
 import { checkPromotion } from "../../src/manager/docker-guards/feature-use.js";
 import { stepTask } from "../../src/manager/features/tasks/pre-start/step-job.js";
 import { FEATURES } from "../../src/manager/features.js";
-import { neededPlugins } from "../../src/manager/scheduler/plugins.js";
 import { serviceLimits } from "../../src/model/docker/docker-limits.js";
 import { primaryCheckOf, usesReadiness } from "../../src/model/readiness/readiness-checks.js";
 import { specWarnings } from "../../src/model/spec-warnings.js";
@@ -23,11 +22,8 @@ function specOf(labels: Readonly<Record<string, string>>, keys: object = CONTAIN
 
 for (const [name, keys] of Object.entries({ container: CONTAINER, process: PROCESS })) {
   for (const labels of [KEEP, { [CHECK]: "is-primary" }]) {
-    test(`${Object.keys(labels)} of a ${name} needs a node that knows it, and its steps do not`, (t) => {
+    test(`${Object.keys(labels)} of a ${name} is kept from Docker, and its steps do not have it`, (t) => {
       const spec = specOf(labels, keys);
-      t.true(
-        neededPlugins({ ...Task.fromPartial({}), spec: spec.task }, FEATURES).some((one) => one.name === "readiness"),
-      );
       t.false(usesReadiness(stepTask({ ...Service.fromPartial({}), spec }, { command: ["migrate"] })));
       t.true(serviceLimits(specOf(labels)).some(({ what }) => what === `the label ${Object.keys(labels)}`));
     });

@@ -34,7 +34,6 @@ import {
   resourceExhausted,
   StatusError,
   unavailable,
-  unimplemented,
 } from "../../rpc/status-error.js";
 import type { Cause } from "../../store/cause.js";
 import { newObjectId } from "../../store/object-id.js";
@@ -183,9 +182,6 @@ export class NodeCalls implements NodeCaller, StreamingCaller {
       const waitMs = HURRIED.includes(method.path) ? 0 : LINK_TIMEOUT_MS;
       const outcome = await links.call(node.nodeId, { id, method: method.path }, waitMs);
       if (outcome === "away") throw unavailable(`node ${node.nodeName} is not connected to the managers`);
-      if (outcome === "older") {
-        throw unimplemented(`node ${node.nodeName} runs an older tswarm without this feature; upgrade that node`);
-      }
       const timeoutError = unavailable(`node ${node.nodeName} did not respond within ${ANSWER_TIMEOUT_MS / 1000} s`);
       const cancel = clock.after(ANSWER_TIMEOUT_MS, () => {
         if (!this.#open.get(id)?.joined) this.#end(id, timeoutError);

@@ -55,7 +55,7 @@ export interface AllocationContext {
 
 /**
  * The ids of the networks on which a node is to have an address, the ingress network first. A node that cannot encrypt is not on an encrypted ingress
- * network: an agent from before there was encryption would send in the clear there.
+ * network: it could only send in the clear there.
  */
 export function wantedNetworkIds(node: Node, context: AllocationContext): readonly string[] {
   const ingress = context.ingressId();

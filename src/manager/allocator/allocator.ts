@@ -266,7 +266,7 @@ export class Allocator implements Reconciler {
   }
 
   #handleNode(node: Node, previous: Node | undefined): void {
-    // A task may be able to share an address now: its predecessor's host is silent, or the last manager is upgraded.
+    // A task may be able to share an address now: its predecessor's host is silent, or the last of Docker's managers has moved.
     const hasNews = isHostSilent(node) !== isHostSilent(previous) || node.description !== previous?.description;
     if (hasNews || node.role !== previous?.role) this.#retryAllExhausted();
     const isKnown = previous !== undefined && node.attachments === previous.attachments;

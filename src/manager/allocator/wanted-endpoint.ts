@@ -39,7 +39,7 @@ export function isEndpointComplete(
 ): boolean {
   const { endpoint } = service;
   if (!endpoint || (publishesOnIngress(service) && ingressId === undefined)) return false;
-  // Releases up to 0.3.0 left the ports to a service that returned to a specification without an endpoint.
+  // A service that 0.3.0 stored still has its ports after a return to a specification without an endpoint.
   if (!endpoint.spec && endpoint.ports.length > 0) return false;
   const wanted = [...virtualIpNetworkIds(service, ingressId, localIds)].sort();
   // On a network of both families, the service has a virtual IP of each.

@@ -1,6 +1,6 @@
 /**
  * A former manager has the root's key on its disk, so its certificates never run out. Once its node is removed, it
- * stays on the blacklist until the root is rotated. Docker and earlier releases keep an entry without an expiry too.
+ * stays on the blacklist until the root is rotated. Docker keeps an entry without an expiry too.
  */
 import type { Cluster } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { timestampOf } from "../../api/time.js";

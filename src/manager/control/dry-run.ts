@@ -93,6 +93,7 @@ export function checkChanges(
     ...context.features.all.flatMap((feature) => feature.reviewDryRun?.(run) ?? []),
     ...shortages.map(({ service, reason }) => `service ${service.spec?.annotations?.name}: ${reason}`),
   ];
+  // COMPAT(0.7.0): without namesOpenings, its tsctl would warn of the opened routes a second time.
   return { refusals, routes: { warnings, namesOpenings: true } };
 }
 

@@ -24,11 +24,11 @@ export interface LeaderConnectorOptions {
 const MIN_RETRY_MS = 100;
 /** The back-off stays well below the time for which the dispatcher keeps sessions without a leader. */
 const MAX_RETRY_MS = 1000;
-/** The retry delay for a leader that does not implement the relay. It is long because only an upgrade of that leader helps. */
+/** The retry delay for a Docker leader, which does not implement the relay. It is long because only another leader helps. */
 const UNIMPLEMENTED_RETRY_MS = 60_000;
 
 const NO_RELAY = unavailable(
-  "the node has to reconnect, because the new leader runs Docker or an earlier release of tswarm; the node does so by itself",
+  "the node has to reconnect, because the new leader runs Docker; the node does so by itself",
 );
 
 interface Connection {

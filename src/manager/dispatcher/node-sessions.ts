@@ -201,11 +201,6 @@ export class NodeSessions {
     }
     this.#deadlineTimer.set(this.#deadlines.nextMs);
   }
-
-  /** @deprecated Use {@link held}. */
-  nodeIds(): Iterable<string> {
-    return this.#sessions.keys();
-  }
 }
 
 function notifyEnd(session: Entry, error: Error): void {

@@ -26,11 +26,6 @@ export function maxLosses(nodes: number): number {
   return Math.max(ALWAYS_ALLOWED, Math.floor(nodes * MAX_SHARE));
 }
 
-/** Whether one more node may be declared lost now. */
-export function mayDeclareDown({ nodes, lost }: LossCounts): boolean {
-  return lost < maxLosses(nodes);
-}
-
 export interface KnownNode {
   readonly id: string;
   readonly isDown: boolean;

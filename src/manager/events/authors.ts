@@ -6,7 +6,7 @@ import type { Cause } from "../../store/cause.js";
 import type { Store } from "../../store/store.js";
 import { hostOf } from "./wording.js";
 
-/** The author of a client that names nobody, such as swarmctl, and of calls through a manager of an earlier release or of Docker's. */
+/** The author of a client that names nobody, such as swarmctl, and of calls through one of Docker's managers. */
 const UNNAMED: AuthorName = { kind: "user", name: "" };
 
 /** Returns a function that tells the cause of the changes that a call makes. @param selfId the id of this manager's node */

@@ -3,7 +3,7 @@ import { macFromAddress } from "../../../overlay/mac-address.js";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { Endpoint, EndpointKind, EndpointState } from "../../api/generated/tswarm/v1/link.js";
-import { lacksFeature, TUNNEL_ADDRESS_LABEL } from "../../model/labels/node-labels.js";
+import { isDockerNode, TUNNEL_ADDRESS_LABEL } from "../../model/labels/node-labels.js";
 import { taskName } from "../../model/labels/task-label.js";
 import { isDown } from "../../model/nodes/node-state.js";
 import { balancedAs } from "../../model/readiness/readiness.js";
@@ -64,7 +64,7 @@ export function isGateway({ kind }: Endpoint): boolean {
  * Returns whether all tasks can refuse a gateway that has missed a limit. Otherwise a node that is down loses its own.
  */
 export function canRefuseGateways(read: StoreReader): boolean {
-  return read.all("node").every((node) => isDown(node) || !lacksFeature(node.description, "refused-gateways"));
+  return read.all("node").every((node) => isDown(node) || !isDockerNode(node.description));
 }
 
 /** Selects rows of tasks. The row of the ingress sandbox stays with them, because probes and the replies to the node's own clients go there. */

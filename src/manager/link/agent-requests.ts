@@ -13,7 +13,7 @@ import type { Clock } from "../../async/clock.js";
 import type { ResponseStream } from "../../rpc/server-call.js";
 
 /**
- * A request that the agents of every release answer, and with next to nothing, because no network has this id and
+ * A request that an agent answers with next to nothing, because no network has this id and
  * nobody waits for this number.
  */
 const PING: ManagerMessage = {
@@ -21,14 +21,11 @@ const PING: ManagerMessage = {
 };
 
 type Answer = Extract<AgentMessage["message"], { readonly $case: "observed" | "traffic" }>;
-type Hello = Extract<AgentMessage["message"], { readonly $case: "hello" }>["value"];
 
 interface AskedLink {
   readonly stream: ResponseStream<ManagerMessage>;
   readonly answers: Map<number, (result: Answer | Error) => void>;
-  /** Whether the agent takes calls; undefined until it has said hello. */
-  takesCalls?: boolean;
-  countsTraffic?: boolean | undefined;
+  hasSaidHello: boolean;
 }
 
 export class AgentRequests {
@@ -44,12 +41,12 @@ export class AgentRequests {
   }
 
   linked(nodeId: string, stream: ResponseStream<ManagerMessage>): void {
-    this.#links.set(nodeId, { stream, answers: new Map() });
+    this.#links.set(nodeId, { stream, answers: new Map(), hasSaidHello: false });
   }
 
-  greeted(nodeId: string, { takesCalls, countsTraffic }: Hello): void {
+  greeted(nodeId: string): void {
     const link = this.#links.get(nodeId);
-    if (link) Object.assign(link, { takesCalls, countsTraffic });
+    if (link) link.hasSaidHello = true;
     for (const notify of [...(this.#helloListeners.get(nodeId) ?? [])]) notify();
   }
 
@@ -100,8 +97,7 @@ export class AgentRequests {
     timeoutMs: number,
   ): Promise<TrafficReport | string> {
     const link = this.#links.get(nodeId);
-    if (link?.takesCalls === undefined) return "is not connected";
-    if (!link.countsTraffic) return "runs a release that does not count traffic";
+    if (!link?.hasSaidHello) return "is not connected";
     const question = (requestId: number) => ({ $case: "traffic", value: { ...query, requestId } }) as const;
     // Questions must not pile up for an agent that reads nothing.
     const answer = link.stream.blocked ? undefined : await this.#ask(link, timeoutMs, question).catch(() => undefined);
@@ -131,14 +127,13 @@ export class AgentRequests {
   /**
    * Tells a node's agent that there is a call for it.
    * @param timeoutMs how long to wait for an agent that is not linked at present
-   * @returns "away" when the agent has not connected in that time, "older" when it takes no calls
+   * @returns "away" when the agent has not connected in that time
    */
-  async call(nodeId: string, call: NodeCall, timeoutMs: number): Promise<"told" | "away" | "older"> {
-    if (this.#links.get(nodeId)?.takesCalls === undefined && !this.#isStopped && timeoutMs > 0)
+  async call(nodeId: string, call: NodeCall, timeoutMs: number): Promise<"told" | "away"> {
+    if (!this.#links.get(nodeId)?.hasSaidHello && !this.#isStopped && timeoutMs > 0)
       await this.#waitForHello(nodeId, timeoutMs);
     const link = this.#links.get(nodeId);
-    if (link?.takesCalls === undefined) return "away";
-    if (!link.takesCalls) return "older";
+    if (!link?.hasSaidHello) return "away";
     link.stream.send({ message: { $case: "call", value: call } });
     return "told";
   }

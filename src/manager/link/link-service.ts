@@ -80,7 +80,7 @@ interface LinkEntry {
   readonly stream: ResponseStream<ManagerMessage>;
   /** Ends the watch of the node's tasks. */
   readonly endWatch: () => void;
-  runsProxy?: boolean | undefined;
+  hasSaidHello?: boolean;
   /** Whether the node gets neither rows nor routes yet, because it has to be heard after a recovery. */
   isUnheard: boolean;
   /** When the agent has last reported a repair. */
@@ -172,7 +172,7 @@ export class LinkService {
     return this.#requests.traffic(nodeId, query, timeoutMs);
   }
 
-  call(nodeId: string, call: NodeCall, timeoutMs: number): Promise<"told" | "away" | "older"> {
+  call(nodeId: string, call: NodeCall, timeoutMs: number): Promise<"told" | "away"> {
     return this.#requests.call(nodeId, call, timeoutMs);
   }
 
@@ -260,7 +260,7 @@ export class LinkService {
       if (!link.isUnheard || store.view((read) => isUnheard(read, nodeId))) continue;
       link.isUnheard = false;
       this.#machine.blocked(nodeId, link.stream.blocked);
-      if (link.runsProxy) proxies?.linked(nodeId, link.stream);
+      if (link.hasSaidHello) proxies?.linked(nodeId, link.stream);
     }
   }
 
@@ -344,9 +344,9 @@ export class LinkService {
             `the connection is refused, because the agent has the certificate of node ${nodeId} but claims to be node ${message.value.nodeId}`,
           );
         }
-        link.runsProxy = message.value.runsProxy;
-        if (link.runsProxy && !link.isUnheard) this.#options.proxies?.linked(nodeId, link.stream);
-        this.#requests.greeted(nodeId, message.value);
+        link.hasSaidHello = true;
+        if (!link.isUnheard) this.#options.proxies?.linked(nodeId, link.stream);
+        this.#requests.greeted(nodeId);
         return;
       case "subscription":
         this.#gate.subscribe(nodeId, message.value.networkIds);

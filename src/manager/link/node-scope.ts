@@ -58,8 +58,8 @@ export function nodeScope(read: StoreReader, nodeId: string, ingressId: string |
 }
 
 /**
- * Returns whether a row belongs to a task of the node or to its ingress sandbox, and names the same service and addresses as the cluster does. An
- * agent that does not know IPv6, or routes, leaves that part out.
+ * Returns whether a row belongs to a task of the node or to its ingress sandbox, and names the same service and addresses as the cluster does. A
+ * row may leave out the IPv6 address and the routes.
  */
 export function isOwnRow({ rows }: NodeScope, row: Endpoint): boolean {
   const own = rows.get(row.id);

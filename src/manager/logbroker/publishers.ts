@@ -103,12 +103,10 @@ export class Publishers {
 
   /** Checks that a node publishes only for the selected ones of its own tasks. @throws StatusError */
   #check(lane: NodeLogSource, message: LogMessage): void {
-    const { taskId, nodeId, serviceId: said } = message.context!;
+    const { taskId, nodeId, serviceId } = message.context!;
     if (taskId === "") return;
     const { store, selector } = this.#deps;
     const task = lane.task(taskId) ?? store.view((read) => read.get("task", taskId));
-    // Agents of earlier releases name no service in the notice that a task's log cannot be read.
-    const serviceId = isNotice(message) && said === "" ? (task?.serviceId ?? "") : said;
     const isOwn = task
       ? task.nodeId === nodeId && task.serviceId === serviceId && isSelected(selector, task)
       : lane.hasService(serviceId) && isNamed(selector, { taskId, serviceId, nodeId });

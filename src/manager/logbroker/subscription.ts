@@ -309,11 +309,6 @@ export class Subscription {
     const hostname = node?.description?.hostname;
     return hostname ? `${hostname} (${nodeId})` : nodeId;
   }
-
-  /** @deprecated It is kept for programs written against an earlier release. */
-  concerns(nodeId: string): boolean {
-    return this.#lanes.has(nodeId);
-  }
 }
 
 const EMPTY_CONTEXT: LogContext = { serviceId: "", nodeId: "", taskId: "" };

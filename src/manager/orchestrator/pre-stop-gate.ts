@@ -4,7 +4,7 @@ import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objec
 import { TaskState, UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { answeredFailure, pausesOnPreStop, preStopRequest } from "../../model/hooks/early-pre-stop.js";
 import { hooksOf, hookText } from "../../model/hooks/lifecycle-hooks.js";
-import { hasFeature } from "../../model/labels/node-labels.js";
+import { isTswarmAgent } from "../../model/labels/node-labels.js";
 import { PRE_STOP_FOR_LABEL, taskLabel } from "../../model/labels/task-label.js";
 import { readinessOf } from "../../model/readiness/readiness.js";
 import { type UpdateCause, withUpdate } from "../../model/status/update-report.js";
@@ -25,9 +25,9 @@ export function awaitPreStop(
   context: ClusterContext,
 ): ActionGroup | undefined {
   if (!isGuarded(service, old, context)) return undefined;
-  const failure = hasFeature(context.node(old.nodeId)?.description, "early-pre-stop")
+  const failure = isTswarmAgent(context.node(old.nodeId)?.description)
     ? answeredFailure(old, next.id)
-    : "the task's node runs a tswarm that is too old to report the result of the pre_stop hook, so upgrade the node";
+    : "the task's node runs Docker, which runs no pre_stop hook, so move the node to tswarm";
   if (failure === "") return undefined;
   if (failure === undefined) return preStopRequest(old) === next.id ? [] : [requestPreStop(old, next.id)];
   // Without a successor, the slot gets its turn again in the next update.

@@ -42,15 +42,14 @@ const cache = new WeakMap<ClusterState, CachedAdvice>();
 /**
  * Returns advice for a task that was refused because of its plugins or its access to the host, or because its networks are encrypted.
  * @param refusals how many nodes each filter refused
- * @returns undefined when some node has what is needed, other than a newer version, as that node refuses the task for another reason
+ * @returns undefined when some node has what is needed, as that node refuses the task for another reason
  */
 export function findAdvice(
   refusals: ArrayLike<number>,
   { hostAccess, plugins, encryptions, notOnDocker, rehearsal }: Requirements,
   state: ClusterState,
 ): FoundAdvice {
-  if (refusals[REHEARSAL])
-    return rehearsal?.refusal ?? "the tswarm on some nodes is too old for rehearsals; upgrade these nodes";
+  if (refusals[REHEARSAL]) return rehearsal?.refusal ?? "Docker does not support rehearsals";
   const lookups = new Map<string, (nodes: readonly Node[]) => FoundAdvice>();
   if (refusals[HOST_ACCESS] && hostAccess) lookups.set(hostAccess, (nodes) => hostAccessAdvice(hostAccess, nodes));
   if (refusals[PLUGINS])
@@ -95,15 +94,12 @@ export function adviceForPlugin(plugin: NeededPlugin, nodes: readonly Node[]): F
   if (nodes.some(({ description }) => hasPlugin(plugin, description))) return undefined;
   if (plugin.advice) return plugin.advice;
   if (isLanDriver)
-    return (
-      `no node has the network driver ${plugin.name}; ` +
-      "the driver needs this release of tswarm, and an engine without userns-remap"
-    );
+    return `no node has the network driver ${plugin.name}; the driver needs an engine without userns-remap`;
   if (plugin.type === CONFIG_PLUGIN)
     return `no node has the network configuration named ${plugin.name}; ${configRemedy(plugin.name)}`;
   if (plugin.type === "Feature") return `Docker does not support ${plugin.name}; run "tsctl migrate host" on a node`;
   if (plugin.type === "Socket") {
-    return "no node provides tswarm's Docker socket to containers; upgrade a node, or start its tswarmd without --no-docker-api";
+    return "no node provides tswarm's Docker socket to containers; start tswarmd on a node without --no-docker-api";
   }
   const descriptions = nodes.flatMap(({ description }) => description ?? []);
   return isRuntime ? runtimeAdvice(descriptions) : privilegeAdvice(plugin.name);
@@ -137,7 +133,7 @@ function privilegeAdvice(name: string): FoundAdvice {
   if (name === CDI_DEVICES) {
     return (
       "no node that allows devices supports CDI names; " +
-      'for CDI names, a node needs this release of tswarm and Docker Engine 25 or later with the feature "cdi"'
+      'for CDI names, a node needs Docker Engine 25 or later with the feature "cdi"'
     );
   }
   const what = name === "privileged" ? "privileged containers" : `containers with ${name} of the host`;

@@ -7,7 +7,7 @@ import { PortConfig_Protocol as Protocol } from "../../api/generated/docker/swar
 import { fitsPlatform, nodeMatches } from "../../model/constraint.js";
 import { canEncrypt } from "../../model/encryption/node-encryption.js";
 import { PROXY_PORTS } from "../../model/ingress/proxy-ports.js";
-import { hasFeature, isDockerNode } from "../../model/labels/node-labels.js";
+import { isDockerNode, isTswarmAgent } from "../../model/labels/node-labels.js";
 import { deniesHostAccess } from "../../model/privileges/host-access.js";
 import { type Advice, type FilterName, type Refusal, writeObjection } from "../../model/status/refusal.js";
 import { portKey } from "../../store/tables.js";
@@ -47,7 +47,7 @@ const CHECKS: readonly Omit<Filter, "explain">[] = [
     name: "rehearsal",
     looksAt: "facts",
     concerns: ({ rehearsal }) => rehearsal !== undefined,
-    accepts: ({ node }, { rehearsal }) => !rehearsal?.refusal && hasFeature(node!.description, "rehearsal"),
+    accepts: ({ node }, { rehearsal }) => !rehearsal?.refusal && isTswarmAgent(node!.description),
   },
   {
     name: "resources",

@@ -1,7 +1,7 @@
 /** Keeps the cluster's state and the pending tasks up to date with the store, a little at a time. Events only tell which objects to read again. */
 
 import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { allowLabelOf, hasNameOrGateway } from "../../model/network/allow-list-labels.js";
+import { allowLabelOf } from "../../model/network/allow-list-labels.js";
 import { PIN_LABEL } from "../../model/volumes/volume-directories.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { StoreReader } from "../../store/tables.js";
@@ -148,7 +148,7 @@ export class Observer {
 
 /** The only demands of a task that can change while it waits. */
 function labelDemands({ serviceAnnotations }: Task): string {
-  return `${allowLabelOf(serviceAnnotations)} ${hasNameOrGateway(serviceAnnotations)} ${serviceAnnotations?.labels[PIN_LABEL]}`;
+  return `${allowLabelOf(serviceAnnotations)} ${serviceAnnotations?.labels[PIN_LABEL]}`;
 }
 
 /** Whether a change of a task matters to the scheduler. The steps from ASSIGNED to RUNNING do not, nor does a task that has no addresses yet. */

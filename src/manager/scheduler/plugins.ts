@@ -129,7 +129,7 @@ export function needsIpv6(task: Task): boolean {
 }
 
 /**
- * Whether the node supports IPv6. An agent that does not report it is too old for it. Nothing is known of other kinds of engines, so they are
+ * Whether the node supports IPv6. Nothing is known of other kinds of engines, so they are
  * accepted.
  */
 export function carriesIpv6({ description }: Node): boolean {

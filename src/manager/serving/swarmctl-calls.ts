@@ -1,4 +1,4 @@
-/** Adapts the calls of SwarmKit's swarmctl on the control socket. This happens before a call is forwarded, so the leader may be of any release. */
+/** Adapts the calls of SwarmKit's swarmctl on the control socket. This happens before a call is forwarded, so the leader may be one of Docker's. */
 import type { Metadata, UntypedServiceImplementation } from "@grpc/grpc-js";
 import {
   type GetServiceResponse,

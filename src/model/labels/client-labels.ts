@@ -20,7 +20,7 @@ export interface ClientCertificate {
   readonly name: string;
   /** The certificate's common name. */
   readonly id: string;
-  /** True also for a limited certificate, as in earlier releases, which know no limits. */
+  /** True also for a limited certificate, so that code which does not look at the limit permits no write. */
   readonly isReadOnly: boolean;
   readonly limit?: ClientLimit;
   /** The expiry time in milliseconds since 1970, exact to the second. */

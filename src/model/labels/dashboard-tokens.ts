@@ -9,7 +9,7 @@ import type { Labels } from "./client-labels.js";
 const PREFIX = "tswarm.dashboard-token.";
 /** It lets tsctl and scanners of repositories recognize a token. */
 const TOKEN_PREFIX = "SWMDSH-1-";
-/** The fourth word of the label. Releases up to 0.6.0 neither write nor read it. */
+/** The fourth word of the label. A label of 0.6.0 or earlier has only three. */
 const RESTORE_RIGHT = "restore";
 
 export interface DashboardToken {

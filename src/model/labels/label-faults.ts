@@ -15,7 +15,7 @@ export interface LabelFault {
   readonly isRefused: boolean;
   /** Whether a label that is unknown or misplaced was meant to restrict access. */
   readonly restrictsAccess?: boolean;
-  /** The mistakes that managers up to 0.6.0 accept, so that tsctl has to refuse them itself. */
+  /** The mistakes that tsctl refuses itself, since a Docker leader would accept them. */
   readonly mistake?: "pasted-name" | "invented-restriction" | "netmask";
 }
 
@@ -70,7 +70,7 @@ export function readingFault(label: PlacedLabel, known: readonly Label[]): Label
 }
 
 /**
- * Returns why tsctl refuses the new labels of an object, whatever the leader's version. Other faults are left to the
+ * Returns why tsctl refuses the new labels of an object, whoever leads. Other faults are left to the
  * leader, which may know more labels than this client.
  */
 export function clientRefusals(given: readonly PlacedLabel[], stored: readonly PlacedLabel[] = []): readonly string[] {

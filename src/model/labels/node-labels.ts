@@ -4,7 +4,7 @@ import type { NodeDescription } from "../../api/generated/docker/swarmkit/v1/typ
 
 /** The driver that balances load: ipvs, nftables or none. Every tswarm agent reports it. */
 export const LOAD_BALANCER_LABEL = "tswarm.load-balancer";
-/** The algorithms of that driver, separated by commas. Agents that only have round robin do not report it. */
+/** The algorithms of that driver, separated by commas. */
 export const ALGORITHMS_LABEL = "tswarm.load-balancer.algorithms";
 /** The cluster's choice of a driver that the node has acted on; absent for auto. */
 export const CLUSTER_CHOICE_LABEL = "tswarm.load-balancer.cluster";
@@ -12,9 +12,9 @@ export const CLUSTER_CHOICE_LABEL = "tswarm.load-balancer.cluster";
 export const LOAD_BALANCER_PROBLEM_LABEL = "tswarm.load-balancer.problem";
 /** The back-end that writes the packet filter's rules. */
 export const PACKET_FILTER_LABEL = "tswarm.packet-filter";
-/** How the node supports IPv6: balanced, unbalanced or none. Agents from before there was IPv6 do not report it. */
+/** How the node supports IPv6: balanced, unbalanced or none. */
 export const IPV6_LABEL = "tswarm.ipv6";
-/** What the node can encrypt networks with: "ipsec", "ipsec,wireguard" or "none". Agents from before there was encryption do not report it. */
+/** What the node can encrypt networks with: "ipsec", "ipsec,wireguard" or "none". */
 export const ENCRYPTION_LABEL = "tswarm.encryption";
 /** Why the node cannot encrypt with the others: "wireguard: the kernel has no WireGuard"; absent where it can with all. */
 export const ENCRYPTION_PROBLEM_LABEL = "tswarm.encryption.problem";
@@ -51,7 +51,7 @@ export const ROUTES_LABEL = "tswarm.routes";
 /** The host's addresses by their interfaces, "eth0=192.0.2.7,lo=127.0.0.1". A port that is published on none of them is closed there. */
 export const ADDRESSES_LABEL = "tswarm.addresses";
 
-/** The build of the node's agent, where the engine's version has only the release. Agents before 0.3.0 do not report it. */
+/** The build of the node's agent, where the engine's version has only the release. A node that was last described by 0.2.0 or earlier has none. */
 export const VERSION_LABEL = "tswarm.version";
 
 /** The highest level of a cluster that the node's tswarm supports; see src/model/nodes/levels.ts. */

@@ -9,14 +9,7 @@ import { getOrAdd } from "../../async/get-or-add.js";
 import type { Labels } from "../labels/client-labels.js";
 import { type PublishingSpec, portKey } from "../ports/publish-label.js";
 import { ownerName } from "../sidecars.js";
-import {
-  ALLOW_FROM_LABEL,
-  ALLOW_TO_LABEL,
-  type AllowLabel,
-  allowListOf,
-  readAllowList,
-  type TransportPort,
-} from "./allow-lists.js";
+import { ALLOW_FROM_LABEL, ALLOW_TO_LABEL, type AllowLabel, allowListOf, type TransportPort } from "./allow-lists.js";
 import { enforcedClients, isAbout, scopeTexts, transportPort } from "./list-ports.js";
 import { nameOrGatewayEntry } from "./listed-names.js";
 import { nodeLocalDriver } from "./node-local-networks.js";
@@ -27,12 +20,10 @@ export const ALLOW_LABELS: readonly AllowLabel[] = [ALLOW_FROM_LABEL, ALLOW_TO_L
 export const MAX_LIST_BYTES = 256 * 1024;
 /** Every change of a task's state writes the whole task to the log, so a longer list is stored in its service alone. */
 const MAX_STORED_LENGTH = 1024;
-/** It stands for such a list. It is no list itself, and so allows nothing if it ever reaches a node. */
+/** It stands for such a list. It is no list itself, and so allows nothing if it ever reaches a node. Tasks of 0.7.0 may have "see-service-for-names", of which the same holds. */
 const LONG_LIST = "see-service";
-/** The same for a list that needs a node which knows names. It has no dot, so it is no name itself. */
-const LONG_LIST_WITH_NAMES = "see-service-for-names";
 
-/** What needs the capability "allow-list-names", as the subject of a sentence. */
+/** Names what {@link hasNameOrGateway} finds, as the subject of a sentence. */
 export const NAMES_SETTING = `the use of host names or host-gateway in the label ${ALLOW_TO_LABEL}`;
 
 /** Values for some labels; undefined stands for no label. */
@@ -45,13 +36,9 @@ export function allowLabelOf(annotations: Annotations | undefined): AllowLabel |
   return ALLOW_LABELS.find((label) => annotations?.labels[label] !== undefined);
 }
 
-/** Whether the labels of a service, or those that a task has of it, have a destination that 0.6.0 cannot read. */
+/** Whether a service's list of destinations has a host name or `host-gateway`. */
 export function hasNameOrGateway(annotations: Annotations | undefined): boolean {
-  const labels = annotations?.labels;
-  return (
-    labels?.[ALLOW_TO_LABEL] === LONG_LIST_WITH_NAMES ||
-    nameOrGatewayEntry(allowListOf(ALLOW_TO_LABEL, labels)) !== undefined
-  );
+  return nameOrGatewayEntry(allowListOf(ALLOW_TO_LABEL, annotations?.labels)) !== undefined;
 }
 
 export function listBytes(spec: PublishingSpec | undefined): number {
@@ -79,14 +66,12 @@ export function withLabelValues(annotations: Annotations, values: LabelValues): 
   return { ...annotations, labels };
 }
 
-export function storedList(text: string, label: string = ALLOW_TO_LABEL): string {
-  if (text.length <= MAX_STORED_LENGTH) return text;
-  const hasNames = label === ALLOW_TO_LABEL && nameOrGatewayEntry(readAllowList(label, text)) !== undefined;
-  return hasNames ? LONG_LIST_WITH_NAMES : LONG_LIST;
+export function storedList(text: string): string {
+  return text.length <= MAX_STORED_LENGTH ? text : LONG_LIST;
 }
 
 export function storedLists(lists: LabelValues): LabelValues {
-  return Object.fromEntries(Object.entries(lists).map(([label, text]) => [label, text && storedList(text, label)]));
+  return Object.fromEntries(Object.entries(lists).map(([label, text]) => [label, text && storedList(text)]));
 }
 
 /** Returns a service's annotations as its stored tasks have them. */

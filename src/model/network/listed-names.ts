@@ -31,7 +31,7 @@ export function patternsFor(list: AllowList | undefined, key: string): readonly 
   return listedNames(list).filter((pattern) => matchesName(pattern, key));
 }
 
-/** Returns the first entry that 0.6.0 cannot read, and for which it would take the whole list for `none`. */
+/** Returns the first entry that is a host name or `host-gateway`. */
 export function nameOrGatewayEntry(list: AllowList | undefined): string | undefined {
   return list?.entries.find(({ addresses }) => addresses === "name" || addresses === HOST_GATEWAY)?.text;
 }

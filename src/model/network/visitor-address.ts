@@ -26,7 +26,7 @@ export const PUBLIC_ADDRESS: Label = {
 /** The routers of homes and offices use this range, whereas the private networks of providers seldom do. */
 const USUAL_LAN: readonly string[] = ["192.168.0.0/16"];
 
-/** An older manager stores any value, so one that is no address counts as absent. */
+/** Docker and earlier releases have stored any value, so one that is no address counts as absent. */
 function readAddress(text = ""): string | undefined {
   const address = isIP(text) === 0 ? "" : canonicalIp(text).replace(/^::ffff:/, "");
   return scopeOf(address) === "global" ? address : undefined;

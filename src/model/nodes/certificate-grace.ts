@@ -26,7 +26,7 @@ export function gracePeriodOf(spec: ClusterSpec | undefined): string {
   return spec?.annotations?.labels[GRACE_PERIOD_LABEL] ?? DEFAULT_PERIOD;
 }
 
-/** @returns 0 when it is off, and for a value that cannot be read, which an older leader may have accepted */
+/** @returns 0 when it is off, and for a value that cannot be read, which Docker or an earlier release may have stored */
 export function gracePeriodMs(spec: ClusterSpec | undefined): number {
   return durationMs(readDuration(gracePeriodOf(spec)), 0);
 }

@@ -1,6 +1,6 @@
 /** Finds the nodes on which a restricted port is open, from the addresses that they report. The module is pure. */
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { ADDRESSES_LABEL, hasFeature } from "../labels/node-labels.js";
+import { ADDRESSES_LABEL, isTswarmAgent } from "../labels/node-labels.js";
 import { coversAddress, type InterfaceAddress } from "./host-address.js";
 
 /** The most addresses that a node reports, which keeps the label in its replicated node object small. */
@@ -38,7 +38,7 @@ export function openAddresses(
   { description }: Pick<Node, "description">,
   addresses: readonly string[],
 ): readonly InterfaceAddress[] | undefined {
-  if (!hasFeature(description, "publish-address")) return [];
+  if (!isTswarmAgent(description)) return [];
   const own = reportedAddresses({ description });
   const open = (own ?? []).filter((one) => addresses.some((address) => coversAddress(address, one)));
   return open.length === 0 && (!own || own.length === MAX_ADDRESSES) ? undefined : open;

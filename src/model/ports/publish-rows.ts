@@ -1,6 +1,6 @@
 /**
- * Tells nodes of restricted ports in such a way that those which cannot restrict them open nothing: agents of earlier releases and Docker's, also when
- * they read what a later agent has saved. The module is pure.
+ * Tells nodes of restricted ports in such a way that Docker's, which cannot restrict them, open nothing.
+ * The module is pure.
  */
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import {
@@ -76,7 +76,7 @@ export function guardedPorts({ guarded }: Pick<ServiceRow, "guarded">): readonly
   );
 }
 
-/** Returns a task as its node is sent it: restricted ports in host mode are only in its endpoint's specification, from which no older agent opens any. */
+/** Returns a task as its node is sent it: restricted ports in host mode are only in its endpoint's specification, from which Docker opens none. */
 export function withoutRestrictedHostPorts(task: Task): Task {
   const { endpoint } = task;
   if (!endpoint || task.serviceAnnotations?.labels[PUBLISH_LABEL] === undefined) return task;

@@ -65,13 +65,7 @@ interface TestNode {
 }
 
 /** Starts the part of an agent that serves calls, connected to the given manager. */
-async function node(
-  t: ExecutionContext,
-  group: ManagerGroup,
-  number: number,
-  host: ManagerHost,
-  takesCalls = true,
-): Promise<TestNode> {
+async function node(t: ExecutionContext, group: ManagerGroup, number: number, host: ManagerHost): Promise<TestNode> {
   await group.agent(number, host);
   const id = nodeId(number);
   const { store } = (await group.leader()).manager;
@@ -79,7 +73,7 @@ async function node(
   const task = new EchoTask();
   const find = (taskId: string) => (taskId === "task" ? (task as unknown as TaskController) : undefined);
   const calls = new CallServer(taskAccess(find), (line) => t.log(line));
-  const link = openLink(client, calls, { nodeId: id, hostname: `host${number}`, takesCalls });
+  const link = openLink(client, calls, { nodeId: id, hostname: `host${number}` });
   const stop = () => {
     link.cancel();
     client.close();
@@ -198,15 +192,10 @@ test("calls that cannot be taken are refused with the reason", async (t) => {
   const group = await ManagerGroup.start(t, 1, WITHOUT_HEARTBEATS);
   const [host] = group.hosts;
   const { id } = await node(t, group, 9, host!);
-  const older = await node(t, group, 8, host!, false);
   const outcome = (to: string, taskId?: string) => refusal(exec(t, host!, to, ["echo"], taskId).ended);
   t.deepEqual(await outcome(""), [status.INVALID_ARGUMENT, "the request does not specify a node"]);
   t.deepEqual(await outcome("nosuch"), [status.NOT_FOUND, "node nosuch not found"]);
   t.deepEqual(await outcome(id, "other"), [status.NOT_FOUND, "task other is not on this node"]);
-  t.deepEqual(await outcome(older.id), [
-    status.UNIMPLEMENTED,
-    "node host8 runs an older tswarm without this feature; upgrade that node",
-  ]);
   // One after the other, since a node has ten seconds to take each call.
   for (let count = 1; count <= 64; count++) {
     const { outputs } = exec(t, host!, id, ["echo"]);

@@ -111,7 +111,11 @@ test("a node is on an encrypted ingress network only while it can encrypt it", a
     tx.create("node", node("old", TSWARM));
     tx.create("node", node("able", able("ipsec,wireguard")));
   });
-  t.deepEqual([...world.attachments("new"), ...world.attachments("old")], [], "nothing is known, or it is too old");
+  t.deepEqual(
+    [...world.attachments("new"), ...world.attachments("old")],
+    [],
+    "nothing is known, or it reports no encryption",
+  );
   t.is(world.attachments("able").length, 1);
   await describe("old", able("ipsec"));
   await describe("new", able("none"));

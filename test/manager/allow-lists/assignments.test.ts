@@ -1,4 +1,5 @@
 /** Tests which lists the nodes of a real manager get with their tasks. */
+
 import { isDeepStrictEqual } from "node:util";
 import test from "ava";
 import { ControlService } from "../../../src/api/generated/docker/swarmkit/v1/control.js";
@@ -9,14 +10,9 @@ import { OneOffTasksService } from "../../../src/api/generated/tswarm/v1/one_off
 import { storeSettings } from "../../../src/manager/features/ingress/settings.js";
 import { PRESENT_LISTS } from "../../../src/manager/features/networks/allow-lists/assignments.js";
 import { evictionReason } from "../../../src/manager/task-rules/eviction.js";
-import {
-  ADDRESSES_LABEL,
-  FEATURES,
-  FEATURES_LABEL,
-  TUNNEL_ADDRESS_LABEL,
-} from "../../../src/model/labels/node-labels.js";
+import { ADDRESSES_LABEL, TUNNEL_ADDRESS_LABEL } from "../../../src/model/labels/node-labels.js";
 import { SERVICE_DIGEST_LABEL } from "../../../src/model/service-digest.js";
-import { OLDER_AGENT } from "../../load-balancer-labels.js";
+import { AGENT_LABELS } from "../../agent-labels.js";
 import { nodeId, TestCluster } from "../test-cluster.js";
 import { database, FROM, inContainer, LONG, report, storeUnchecked, TO, WITHOUT_NFTABLES } from "./bed.js";
 
@@ -134,14 +130,14 @@ test("a port in host mode that the service has given up stays closed until its t
   t.is(cluster.running(id)[0]?.id, task!.id);
 });
 
-for (const [title, engine] of [
-  ["an older tswarm", OLDER_AGENT],
-  ["no nf_tables", WITHOUT_NFTABLES],
+for (const [title, labels, engineVersion] of [
+  ["Docker", {}, "28.5.2"],
+  ["no nf_tables", WITHOUT_NFTABLES, ""],
 ] as const) {
   test(`a task leaves a node with ${title} when a list gets stored, and waits for one that can enforce it`, async (t) => {
     const cluster = await TestCluster.start(t, 1);
-    await report(cluster, 1, engine);
-    const { id } = await cluster.createService(database({}));
+    await report(cluster, 1, labels, engineVersion);
+    const { id } = await cluster.createService(database({}, [5432], inContainer({})));
     const [task] = await cluster.untilRunning(id, 1);
     await storeUnchecked(cluster, id, { [FROM]: OFFICE });
     const sent = cluster.manager.store.view((read) => PRESENT_LISTS.amend(task!, read, undefined));
@@ -151,7 +147,7 @@ for (const [title, engine] of [
     );
     const evicted = cluster.tasks(id).find((one) => one.id === task!.id)!;
     t.is(evictionReason(evicted), "the label tswarm.allow-from cannot be enforced on node host1");
-    await report(cluster, 1, { ...OLDER_AGENT, [FEATURES_LABEL]: FEATURES.join() });
+    await report(cluster, 1, AGENT_LABELS);
     await cluster.pass(10_000);
     t.is((await cluster.untilRunning(id, 1))[0]!.nodeId, nodeId(1));
   });
@@ -159,7 +155,7 @@ for (const [title, engine] of [
 
 test("a task on the host's network does not run while a list is stored", async (t) => {
   const cluster = await TestCluster.start(t, 1);
-  await report(cluster, 1, { ...OLDER_AGENT, [FEATURES_LABEL]: FEATURES.join() });
+  await report(cluster, 1, AGENT_LABELS);
   const { id } = await cluster.createService(database({}, [], inContainer({}, "host")));
   await cluster.untilRunning(id, 1);
   await storeUnchecked(cluster, id, { [TO]: "none" });

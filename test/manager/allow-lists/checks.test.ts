@@ -91,7 +91,7 @@ test("a list excludes Docker's managers, but not one without nf_tables", async (
       spec: { desiredRole: NodeRole.MANAGER },
     });
   await store.update((tx) => tx.create("node", manager()));
-  const create = () => cluster.createService(database({ [FROM]: "none" }));
+  const create = () => cluster.createService(database({ [FROM]: "none" }, [5432], inContainer({})));
   await refusedAs(t, create(), FAILED_PRECONDITION, /on other first$/);
   await store.update((tx) => tx.update("node", { ...manager(WITHOUT_NFTABLES), meta: tx.get("node", "other")!.meta }));
   await create();

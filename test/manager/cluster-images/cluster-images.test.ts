@@ -1,4 +1,5 @@
 /** Tests the cluster's images with real managers, and nodes that have the agent's real store of blobs but run no task. */
+
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { status } from "@grpc/grpc-js";
@@ -27,13 +28,14 @@ import { systemClock } from "../../../src/async/clock.js";
 import { LANES } from "../../../src/manager/features/monitoring/history/lanes.js";
 import { PRE_START_LABEL } from "../../../src/model/hooks/pre-start.js";
 import { namedImages } from "../../../src/model/images/service-images.js";
-import { FEATURES, FEATURES_LABEL, LOAD_BALANCER_LABEL } from "../../../src/model/labels/node-labels.js";
+import { isDockerNode, isTswarmAgent, LOAD_BALANCER_LABEL } from "../../../src/model/labels/node-labels.js";
 import { IMAGE_VOLUME_DRIVER, PLATFORMS_LABEL, PULL_LABEL } from "../../../src/model/labels/spec-labels.js";
 import { containerOf } from "../../../src/model/workload.js";
 import { openChannel } from "../../../src/rpc/client-call.js";
 import { makeCsr } from "../../../src/security/pki/csr.js";
 import { TlsIdentity } from "../../../src/security/tls/tls-identity.js";
 import { grpcTarget, skipVerifyCredentials } from "../../../src/security/transport.js";
+import { AGENT_LABELS } from "../../agent-labels.js";
 import { seededContent } from "../../chance.js";
 import { admit, agentIdentity } from "../admitted-nodes.js";
 import { FakeAgent } from "../fake-agent.js";
@@ -76,7 +78,7 @@ class Bed {
   }
 
   /** Starts a node, or connects it anew. */
-  async join(number: number, features: readonly string[] = FEATURES): Promise<void> {
+  async join(number: number, isDocker = false): Promise<void> {
     const { t, group } = this;
     const leader = await group.leader();
     const own: ManagerHost | undefined = group.hosts[number - 1];
@@ -85,8 +87,8 @@ class Bed {
     const credentials = own ? skipVerifyCredentials() : agentIdentity(leader.manager.store, id).channelCredentials();
     const address = own?.socket ?? leader.address;
     const agent = new FakeAgent(address, id, `host${number}`, credentials);
-    const labels = { [FEATURES_LABEL]: features.join(), [LOAD_BALANCER_LABEL]: "none" };
-    agent.more = { engine: { labels } };
+    const labels = { ...AGENT_LABELS, [LOAD_BALANCER_LABEL]: "none" };
+    agent.more = { engine: isDocker ? { engineVersion: "28.5.2" } : { labels } };
     group.agents.push(agent);
     await agent.start();
     const client = openChannel(grpcTarget(address), credentials, true);
@@ -101,10 +103,7 @@ class Bed {
     });
     const has = async ({ digest }: Blob) => (await blobs.list()).includes(digest);
     this.nodes.set(number, { api: new Pusher(client), folder, has });
-    await until(
-      "the node is described",
-      () => leader.node(id)?.description?.engine?.labels[FEATURES_LABEL] === features.join(),
-    );
+    await until("the node is described", () => (isDocker ? isDockerNode : isTswarmAgent)(leader.node(id)?.description));
   }
 
   /** Waits for a condition. Each list makes the leader ask the holders, and plan. */
@@ -340,15 +339,15 @@ test("a wrong push is refused, and can be repeated", async (t) => {
     await bed.refused(user.call(prepare, { ...image, ...change }), status.INVALID_ARGUMENT, message);
   }
   const follower = bed.group.hosts.findIndex(({ manager }) => !manager.isLeading) + 1;
-  await bed.join(follower, ["history"]);
+  await bed.join(follower, true);
   for (const call of [() => user.call(prepare, image), () => bed.create(spec("web", image.name))]) {
-    await bed.refused(call(), status.FAILED_PRECONDITION, /needs this release of tswarm on all managers; upgrade host/);
+    await bed.refused(call(), status.FAILED_PRECONDITION, /needs tswarm on all managers, .* on host/);
   }
 });
 
 test("a service gets the digests and the platform of its images, and is refused one that the cluster lacks", async (t) => {
   const bed = await Bed.start(t, 1, 1);
-  await bed.join(2, ["history"]);
+  await bed.join(2, true);
   const app = release("app:1", "v1");
   const data = release("data:1", "v2");
   const arm = release("arm:1", "v3", "arm64");
@@ -368,8 +367,8 @@ test("a service gets the digests and the platform of its images, and is refused 
   t.deepEqual(namedImages(containerOf(bed.storedTask(web))!), [app.pinned, data.pinned]);
   t.deepEqual(bed.storedTask(web).placement?.platforms, [app.platform]);
   t.regex(await errorOf(await bed.create(spec("arm", arm.pinned))), /unsupported platform on 1 node/);
-  const onOlder = { placement: { constraints: ["node.hostname==host2"] } };
-  t.regex(await errorOf(await bed.create(spec("older", app.name, onOlder))), /missing plugin on 1 node/);
+  const onDocker = { placement: { constraints: ["node.hostname==host2"] } };
+  t.regex(await errorOf(await bed.create(spec("docker", app.name, onDocker))), /Docker runs on 1 node/);
 
   await bed.create(spec("steps", app.name, { labels: step(arm.name) }));
   const job = () =>

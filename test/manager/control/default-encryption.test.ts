@@ -9,7 +9,6 @@ import { FEATURES } from "../../../src/manager/features.js";
 import { networkLimits } from "../../../src/model/docker/docker-limits.js";
 import { DEFAULT_ENCRYPTION_LABEL } from "../../../src/model/encryption/default-encryption.js";
 import { encryptionOf } from "../../../src/model/encryption/network-encryption.js";
-import { OLDER_AGENT } from "../../load-balancer-labels.js";
 import { TestCluster } from "../test-cluster.js";
 import { refusedAs } from "./refused-as.js";
 
@@ -58,11 +57,9 @@ test("the setting is refused when it is unknown, and is kept from managers that 
   await refusedAs(t, choose(cluster, "on"), INVALID_ARGUMENT, /"on" is not ipsec, wireguard or none$/);
   await refusedAs(t, choose(cluster, "pending"), INVALID_ARGUMENT, /only for the setup of a new cluster$/);
   await choose(cluster, "ipsec");
-  const older = Node.fromPartial({ id: "h2", description: { hostname: "h2", engine: { labels: OLDER_AGENT } } });
   const docker = Node.fromPartial({ id: "h3", description: { hostname: "h3", engine: { engineVersion: "28.5.2" } } });
-  t.throws(() => store.view((read) => checkPromotion(read, older, FEATURES)), { message: /ignore the default encr/ });
   t.throws(() => store.view((read) => checkPromotion(read, docker, FEATURES)), { message: /encrypted by default/ });
-  await store.update((tx) => tx.create("node", { ...older, role: NodeRole.MANAGER }));
-  await refusedAs(t, choose(cluster, "wireguard"), FAILED_PRECONDITION, /default encryption of networks .*h2/);
+  await store.update((tx) => tx.create("node", { ...docker, role: NodeRole.MANAGER }));
+  await refusedAs(t, choose(cluster, "wireguard"), FAILED_PRECONDITION, /default encryption of networks .*h3/);
   await choose(cluster, "none");
 });

@@ -109,7 +109,7 @@ test("a label for tswarm's socket keeps tasks from nodes that would give them th
   }
   t.regex(
     String(adviceForPlugin(SOCKET_PLUGIN, [node()])),
-    /^no node provides tswarm's Docker socket to containers; upgrade a node/,
+    /^no node provides tswarm's Docker socket to containers; start tswarmd on a node/,
   );
 });
 
@@ -154,12 +154,12 @@ test("labels about the socket take effect or are refused", async (t) => {
   }
 });
 
-test("a read-only socket is refused while a manager of an earlier release could lead", async (t) => {
+test("a read-only socket is refused while a manager has not said what it runs", async (t) => {
   const cluster = await TestCluster.start(t, 0);
   const { id } = await cluster.createService(service({ [READ_ONLY]: "true" }, WRITTEN, 0));
   await admit(cluster.manager.store, nodeId(2), NodeRole.MANAGER);
   await t.notThrowsAsync(cluster.updateService(id, () => service({ [READ_ONLY]: "true" }, WRITTEN, 1)));
   await cluster.updateService(id, () => service());
   const again = cluster.updateService(id, () => service({ [READ_ONLY]: "true" }));
-  await refusedAs(t, again, status.FAILED_PRECONDITION, /read-only needs this release of tswarm on all managers/);
+  await refusedAs(t, again, status.FAILED_PRECONDITION, /read-only needs tswarm on all managers/);
 });

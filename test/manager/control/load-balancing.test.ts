@@ -6,10 +6,8 @@ import { ControlService } from "../../../src/api/generated/docker/swarmkit/v1/co
 import { Node } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { EndpointSpec_ResolutionMode as Mode } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole, NodeStatus_State as NodeState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { checkPromotion } from "../../../src/manager/docker-guards/feature-use.js";
-import { FEATURES } from "../../../src/manager/features.js";
 import { ALGORITHM_LABEL, DRIVER_LABEL } from "../../../src/model/network/load-balancing.js";
-import { IPVS_AGENT, NFTABLES_AGENT, OLDER_AGENT } from "../../load-balancer-labels.js";
+import { IPVS_AGENT, NFTABLES_AGENT } from "../../load-balancer-labels.js";
 import { processService, TestCluster } from "../test-cluster.js";
 import { refusedAs } from "./refused-as.js";
 
@@ -43,10 +41,15 @@ async function choose(cluster: TestCluster, driver: string): Promise<unknown> {
   });
 }
 
+function dockerNode(id: string): Node {
+  const description = { hostname: id, engine: { engineVersion: "28.5.2" } };
+  return Node.fromPartial({ id, description, status: { state: NodeState.READY } });
+}
+
 test("an algorithm is refused with the names of the nodes that lack it, but only when it changes", async (t) => {
   const cluster = await TestCluster.start(t, 0);
   const down = { status: { state: NodeState.DOWN, message: "", addr: "" } };
-  await add(cluster, node("h1", IPVS_AGENT), node("gone", OLDER_AGENT, down));
+  await add(cluster, node("h1", IPVS_AGENT), node("gone", NFTABLES_AGENT, down));
   const early = await cluster.createService(balanced("early", "least-connections"));
   await add(cluster, node("h3", NFTABLES_AGENT), node("h2", NFTABLES_AGENT));
   await cluster.createService(balanced("hashed", "source-hash"));
@@ -56,18 +59,18 @@ test("an algorithm is refused with the names of the nodes that lack it, but only
     FAILED_PRECONDITION,
     'the algorithm least-connections is not available on h2, h3 (load balancer nftables): run "tsctl update --load-balancer ipvs", or choose another algorithm',
   );
-  await add(cluster, node("h4", OLDER_AGENT));
+  await add(cluster, dockerNode("h4"));
   await cluster.updateService(early.id, (spec) => spec);
   await refusedAs(
     t,
     cluster.updateService(early.id, () => balanced("early", "source-hash")),
     FAILED_PRECONDITION,
-    "the algorithm source-hash is not available on h4 (older agent): upgrade tswarm there",
+    'the algorithm source-hash is not available on h4 (Docker): run "tsctl migrate host" there',
   );
   await cluster.updateService(early.id, () => balanced("early", "round-robin"));
 });
 
-test("a driver is refused when it is unknown, lacks a service's algorithm, or a manager is older", async (t) => {
+test("a driver is refused when it is unknown, lacks a service's algorithm, or a manager runs Docker", async (t) => {
   const cluster = await TestCluster.start(t, 0);
   await refusedAs(t, choose(cluster, "IPVS"), INVALID_ARGUMENT, /"IPVS" is not ipvs, nftables or auto$/);
   await cluster.createService(balanced("names", "source-hash", Mode.DNSRR));
@@ -78,12 +81,16 @@ test("a driver is refused when it is unknown, lacks a service's algorithm, or a 
     await refusedAs(t, choose(cluster, driver), FAILED_PRECONDITION, text, driver);
   }
   await cluster.updateService(id, () => balanced("web", "round-robin"));
-  const older = node("m2", { ...OLDER_AGENT, "tswarm.features": "volume-pins,pre-start,task-sockets" });
-  t.throws(() => cluster.manager.store.view((read) => checkPromotion(read, older, FEATURES)), {
-    message: /would ignore the cluster's choice of a load balancer/,
-  });
-  await add(cluster, Node.fromPartial({ ...older, role: NodeRole.MANAGER, spec: { desiredRole: NodeRole.MANAGER } }));
-  await refusedAs(t, choose(cluster, "nftables"), FAILED_PRECONDITION, /on all managers; upgrade m2 first$/);
-  await refusedAs(t, cluster.createService(balanced("b", "source-hash")), FAILED_PRECONDITION, /upgrade m2 first$/);
+  await add(
+    cluster,
+    Node.fromPartial({ ...dockerNode("m2"), role: NodeRole.MANAGER, spec: { desiredRole: NodeRole.MANAGER } }),
+  );
+  await refusedAs(t, choose(cluster, "nftables"), FAILED_PRECONDITION, /on all managers, .* on m2 first$/);
+  await refusedAs(
+    t,
+    cluster.updateService(id, () => balanced("web", "source-hash")),
+    FAILED_PRECONDITION,
+    /on m2 first$/,
+  );
   await t.notThrowsAsync(choose(cluster, "auto"));
 });

@@ -15,7 +15,6 @@ import { FEATURES } from "../../../src/manager/features.js";
 import { DirtyCheck } from "../../../src/manager/orchestrator/dirty.js";
 import { admittedSpec } from "../../../src/manager/serving/docker-leader/checked-writes.js";
 import { PUBLISH_LABEL } from "../../../src/model/ports/publish-label.js";
-import { OLDER_AGENT } from "../../load-balancer-labels.js";
 import { writeContext } from "../service-write.js";
 import { type PartialServiceSpec, processService, TestCluster } from "../test-cluster.js";
 import { refusedAs } from "./refused-as.js";
@@ -68,25 +67,27 @@ test("no mistake leaves the port open, and a stored one does not keep the servic
   await t.notThrowsAsync(cluster.updateService(id, () => database({ [PUBLISH_LABEL]: "nonsense", team: "a" })));
 });
 
-test("a manager of an earlier release and a restricted port exclude each other", async (t) => {
+test("a Docker manager and a restricted port exclude each other", async (t) => {
   const cluster = await TestCluster.start(t, 0);
   const { store } = cluster.manager;
   const { id } = await cluster.createService(database(ONLY));
-  const old = Node.fromPartial({
-    id: "old",
-    description: { hostname: "old", engine: { labels: OLDER_AGENT } },
+  const docker = Node.fromPartial({
+    id: "dock",
+    description: { hostname: "dock", engine: { engineVersion: "28.5.2" } },
     spec: {},
   });
-  t.throws(() => store.view((read) => checkPromotion(read, old, FEATURES)), {
-    message: /ignore the label tswarm.publish-on/,
+  t.throws(() => store.view((read) => checkPromotion(read, docker, FEATURES)), {
+    message: /cannot be a manager while service db/,
   });
   await cluster.updateService(id, () => database({}));
-  await store.update((tx) => tx.create("node", { ...old, spec: { ...old.spec!, desiredRole: NodeRole.MANAGER } }));
+  await store.update((tx) =>
+    tx.create("node", { ...docker, spec: { ...docker.spec!, desiredRole: NodeRole.MANAGER } }),
+  );
   await refusedAs(
     t,
     cluster.updateService(id, () => database(ONLY)),
     FAILED_PRECONDITION,
-    /upgrade old first$/,
+    /on dock first$/,
   );
 });
 

@@ -1,4 +1,5 @@
 /** Variables from secrets, from the flags of tsctl to what a manager accepts. */
+
 import { status } from "@grpc/grpc-js";
 import test from "ava";
 import { ControlService, CreateSecretRequest } from "../../../src/api/generated/docker/swarmkit/v1/control.js";
@@ -12,6 +13,7 @@ import { stepTask } from "../../../src/manager/features/tasks/pre-start/step-job
 import { FEATURES } from "../../../src/manager/features.js";
 import { restoreRuntime, shownContainer } from "../../../src/model/process/process-container.js";
 import { secretVariablesOf, variableLabels, variableValue } from "../../../src/model/secrets/secret-variables.js";
+import { AGENT_LABELS } from "../../agent-labels.js";
 import { outcomeOf, placeAll, ready, stateOf, tasks } from "../scheduler/sample-cluster.js";
 import { TestCluster } from "../test-cluster.js";
 import { refusedAs } from "./refused-as.js";
@@ -42,20 +44,15 @@ test("docker keeps the variables of a process, and adds one by the label", (t) =
   t.deepEqual(secretVariablesOf(sent(variableLabels({ B: "b" }))), { A: "a", B: "b" });
 });
 
-test("a task with a variable from a secret avoids older agents and Docker's nodes", (t) => {
+test("a task with a variable from a secret avoids Docker's nodes", (t) => {
   const engine = (labels: object, engineVersion = "") => ({ description: { engine: { labels, engineVersion } } });
-  const agent = { "tswarm.load-balancer": "nftables" };
-  const nodes = [
-    ready("new", engine({ ...agent, "tswarm.features": "secret-env" })),
-    ready("old", engine(agent)),
-    ready("docker", engine({}, "28.5.2")),
-  ];
+  const nodes = [ready("new", engine(AGENT_LABELS)), ready("docker", engine({}, "28.5.2"))];
   const labels = { "com.tswarm.secret-env.PASSWORD": "password" };
   const task = { spec: { runtime: { $case: "container" as const, value: { labels } } } };
   t.deepEqual(outcomeOf(placeAll(stateOf(nodes, []), tasks(3, task), {})).counts, { new: 3 });
   t.regex(
     outcomeOf(placeAll(stateOf([nodes[1]!], []), tasks(1, task), {})).reasons[0]!,
-    /supports secret-env; upgrade a node$/,
+    /Docker does not support a variable from a secret/,
   );
 });
 
@@ -104,9 +101,9 @@ for (const [runtime, base] of Object.entries(RUNTIMES)) {
       limits.map(({ isHarmless }) => isHarmless),
       [false],
     );
-    const older = Node.fromPartial({ description: { hostname: "old", engine: { engineVersion: "0.1.0" } } });
-    t.throws(() => cluster.manager.store.view((read) => checkPromotion(read, older, FEATURES)), {
-      message: /would ignore a variable from a secret of service web/,
+    const docker = Node.fromPartial({ description: { hostname: "dock", engine: { engineVersion: "28.5.2" } } });
+    t.throws(() => cluster.manager.store.view((read) => checkPromotion(read, docker, FEATURES)), {
+      message: /cannot be a manager while service web uses (a variable from a secret|the process runtime)/,
     });
   });
 }

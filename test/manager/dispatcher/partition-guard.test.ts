@@ -5,7 +5,6 @@ import {
   type KnownNode,
   LOSS_WINDOW_MS,
   maxLosses,
-  mayDeclareDown,
   nextLossCheckMs,
 } from "../../../src/manager/dispatcher/partition-guard.js";
 import { forAll } from "../../for-all.js";
@@ -27,7 +26,7 @@ test("how many nodes may be lost at once: half, and two in any case", (t) => {
 
 test("a small cluster goes on working: all but one of its nodes may be lost", (t) => {
   for (const nodes of [1, 2, 3]) {
-    for (let lost = 0; lost < nodes - 1; lost++) t.true(mayDeclareDown({ nodes, lost }), `${lost} of ${nodes}`);
+    for (let lost = 0; lost < nodes - 1; lost++) t.true(lost < maxLosses(nodes), `${lost} of ${nodes}`);
   }
 });
 
@@ -54,7 +53,7 @@ test("silent nodes are all declared down eventually, but never more than the all
         const at = nodes.findIndex(({ isDown }) => !isDown);
         if (at < 0) break;
         const counts = countLosses(nodes, now);
-        if (!mayDeclareDown(counts)) {
+        if (counts.lost >= maxLosses(counts.nodes)) {
           if (!(nextLossCheckMs(nodes, now) > now)) return false;
           continue;
         }

@@ -40,6 +40,8 @@ test("a feature needs its own files and one line in the list", async (t) => {
   t.is(await cluster.call(GreetingsService.list, ""), "hello web");
 
   const docker = Node.fromPartial({ description: { hostname: "dock", engine: { engineVersion: "28.5.2" } } });
+  const runtime = { $case: "container", value: { image: `web@sha256:${"0".repeat(64)}` } } as const;
+  await cluster.updateService(service.id, () => greeted("hello", { task: { runtime } }));
   t.throws(() => cluster.manager.store.view((read) => checkPromotion(read, docker, features)), {
     message:
       "node dock runs Docker, and cannot be a manager while service web uses the label tswarm.greeting: Docker greets nobody",

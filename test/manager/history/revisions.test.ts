@@ -20,7 +20,7 @@ const listed = (world: RecordedStore) =>
       .filter((word) => word)
       .join(" "),
   );
-/** Stands for a leader of an earlier release, or one of Docker's. */
+/** Stands for one of Docker's leaders. */
 const stopRecording = ({ store }: RecordedStore) => store.record(() => {});
 
 test("specifications that another leader has written become revisions without an author", async (t) => {

@@ -1,4 +1,5 @@
 /** Tests when the leader tries stored logins, and what the diagnosis makes of the answers. */
+
 import test from "ava";
 import { Node, Service } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
@@ -12,16 +13,12 @@ import { pullProblems } from "../../../src/diagnosis/services/pull-problems.js";
 import type { NodeCaller } from "../../../src/manager/access/own-call.js";
 import { PullChecker } from "../../../src/manager/features/images/tags/pull-checker.js";
 import { observe } from "../../../src/manager/features/monitoring/notifications/conditions.js";
-import {
-  CREDENTIAL_HELPERS_LABEL,
-  ENGINE_LABEL,
-  FEATURES,
-  FEATURES_LABEL,
-} from "../../../src/model/labels/node-labels.js";
+import { CREDENTIAL_HELPERS_LABEL, ENGINE_LABEL } from "../../../src/model/labels/node-labels.js";
 import { PULL_LABEL } from "../../../src/model/labels/spec-labels.js";
 import { snapshotOf } from "../../../src/operations/snapshot/cluster-snapshot.js";
 import { MemoryProposer } from "../../../src/store/proposer.js";
 import { Store } from "../../../src/store/store.js";
+import { AGENT_LABELS } from "../../agent-labels.js";
 import { ManualClock } from "../manual-clock.js";
 
 const DIGEST = `sha256:${"1".repeat(64)}`;
@@ -48,7 +45,7 @@ class Bed {
     const bed = new Bed();
     await bed.store.update((tx) => {
       for (const id of "abcd") {
-        const labels = { [ENGINE_LABEL]: "docker 28", [FEATURES_LABEL]: FEATURES.join() };
+        const labels = { ...AGENT_LABELS, [ENGINE_LABEL]: "docker 28" };
         const description = { hostname: id, engine: { labels }, platform: { os: "linux", architecture: "x86_64" } };
         const spec = { availability: id === "d" ? Availability.DRAIN : Availability.ACTIVE };
         tx.create("node", Node.fromPartial({ id, spec, description, status: { state: NodeState.READY } }));

@@ -1,4 +1,5 @@
 /** Tests what the leader records for a tag, with nodes and a registry that answer from tables. test/deployments does the same with real ones. */
+
 import test from "ava";
 import { Node, Service } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { ServiceSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
@@ -13,10 +14,11 @@ import type { NodeCaller } from "../../../src/manager/access/own-call.js";
 import { ImageResolver } from "../../../src/manager/features/images/tags/image-resolver.js";
 import { redactService } from "../../../src/manager/task-rules/registry-credentials.js";
 import { asWritten, taskImages, withRecords } from "../../../src/model/images/service-images.js";
-import { ENGINE_LABEL, FEATURES, FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
+import { ENGINE_LABEL } from "../../../src/model/labels/node-labels.js";
 import { IMAGE_VOLUME_DRIVER, PULL_LABEL } from "../../../src/model/labels/spec-labels.js";
 import { MemoryProposer } from "../../../src/store/proposer.js";
 import { Store } from "../../../src/store/store.js";
+import { AGENT_LABELS } from "../../agent-labels.js";
 import { ManualClock } from "../manual-clock.js";
 
 const TAG = "r.example/app:1";
@@ -87,14 +89,15 @@ class ResolverBed {
   readonly asked: string[] = [];
   stored: Service | undefined;
 
-  /** Adds nodes: "a" is the manager, "old" runs an earlier release, and "down" is down. */
+  /** Adds nodes: "a" is the manager, "docker" runs Docker, and "down" is down. */
   static async of(...ids: readonly string[]): Promise<ResolverBed> {
     const world = new ResolverBed();
     for (const id of ids) {
-      const labels = { [ENGINE_LABEL]: "docker 28", [FEATURES_LABEL]: id === "old" ? "" : FEATURES.join() };
+      const labels = { ...AGENT_LABELS, [ENGINE_LABEL]: "docker 28" };
+      const engine = id === "docker" ? { engineVersion: "28.5.2" } : { labels };
       const status = { state: id === "down" ? NodeState.DOWN : NodeState.READY };
       const role = id === "a" ? NodeRole.MANAGER : NodeRole.WORKER;
-      const node = Node.fromPartial({ id, role, status, description: { hostname: id, engine: { labels } } });
+      const node = Node.fromPartial({ id, role, status, description: { hostname: id, engine } });
       await world.store.update((tx) => tx.create("node", node));
     }
     return world;
@@ -219,10 +222,11 @@ test("clients see no record, and a label that an earlier manager has left says n
   t.deepEqual(asWritten({ ...other, annotations: spec?.annotations }), other);
 });
 
-test("a tag is not refused while a node of an earlier release may have it", async (t) => {
-  const world = await ResolverBed.of("a", "old");
+test("a tag is not refused while one of Docker's nodes may have it", async (t) => {
+  const world = await ResolverBed.of("a", "docker");
   world.registry = "denies";
   t.is(await world.write({}), "tag!");
+  t.false(world.asked.some((question) => question.startsWith("docker ")));
 });
 
 test("credentials go only to their registry, through managers and nodes that may run the service", async (t) => {

@@ -139,7 +139,7 @@ test("what cannot work is refused by name, unless it is stored already", async (
     spec: {},
   });
   t.throws(() => store.view((read) => checkPromotion(read, docker, FEATURES)), {
-    message: /service web uses the label tswarm.http.host/,
+    message: /cannot be a manager while service web/,
   });
   await store.update((tx) =>
     tx.create("node", { ...docker, spec: { ...docker.spec!, desiredRole: NodeRole.MANAGER } }),

@@ -7,7 +7,6 @@ import { Endpoint, EndpointState, RotationRole, RowUpdate } from "../../../src/a
 import { storedRows } from "../../../src/manager/link/absent-rows.js";
 import { DownNodes } from "../../../src/manager/link/down-nodes.js";
 import { ManagerRelayMachine } from "../../../src/manager/link/relay-machine.js";
-import { LOAD_BALANCER_LABEL } from "../../../src/model/labels/node-labels.js";
 import { MemoryProposer } from "../../../src/store/proposer.js";
 import { Store } from "../../../src/store/store.js";
 import type { Transaction } from "../../../src/store/transaction.js";
@@ -89,11 +88,11 @@ test("a gateway that an earlier leader has given up stays only with a task", asy
 
 test("a node that is down loses its gateway while the tasks of another node could not refuse it", async (t) => {
   const { after } = await downNode();
-  const description = { engine: { labels: { [LOAD_BALANCER_LABEL]: "nftables" } } };
-  const older = Node.fromPartial({ id: "older", description, status: { state: NodeState.READY } });
-  t.deepEqual(await after((tx) => tx.create("node", older)), KEPT, "its last task needs the gateway");
+  const description = { engine: { engineVersion: "28.5.2" } };
+  const docker = Node.fromPartial({ id: "docker", description, status: { state: NodeState.READY } });
+  t.deepEqual(await after((tx) => tx.create("node", docker)), KEPT, "its last task needs the gateway");
   t.deepEqual(await after((tx) => tx.remove("task", "db")), []);
-  t.deepEqual(await after((tx) => tx.remove("node", "older")), GATEWAY);
+  t.deepEqual(await after((tx) => tx.remove("node", "docker")), GATEWAY);
 });
 
 test("a row from the store serves an agent that has none, and leaves the node's own row as it is", async (t) => {

@@ -36,7 +36,7 @@ class TestLink {
   observeQueries = 0;
   readonly #traffic: Partial<TrafficReport> | undefined;
 
-  /** @param traffic its answer about traffic; without one it is the agent of an earlier release */
+  /** @param traffic its answer about traffic; without one it has counted nothing */
   constructor(t: ExecutionContext, cluster: TestCluster, number: number, traffic?: Partial<TrafficReport>) {
     this.#traffic = traffic;
     this.nodeId = nodeId(number);
@@ -55,7 +55,6 @@ class TestLink {
         hostname: `host${number}`,
         tunnelAddress: "192.0.2.1",
         takesCalls: true,
-        countsTraffic: traffic && true,
       },
     });
   }
@@ -227,7 +226,7 @@ test("the inspector returns each node's kernel state, or the reason why it is mi
   t.is((await observe(700, { timeoutMs: 700 }))[2]?.error, "no response within 700 ms");
 });
 
-test("the pages of a node are joined by tsctl, or by the inspector for an older client", async (t) => {
+test("the pages of a node are joined by tsctl, or by the inspector for a client that asks for no page", async (t) => {
   const cluster = await TestCluster.start(t, 1);
   const net = await cluster.createNetwork("net");
   const tasks = await everywhere(cluster, "all", net.id);
@@ -272,7 +271,7 @@ test("the inspector sums the traffic of nodes, names those that report none, and
   t.deepEqual(Object.fromEntries(nodes.map(({ hostname, missing }) => [hostname, missing])), {
     host1: "",
     host2: "",
-    host3: "runs a release that does not count traffic",
+    host3: "",
     host4: "is not connected",
     host5: "runs Docker's Swarm mode",
   });
@@ -282,7 +281,7 @@ test("the inspector sums the traffic of nodes, names those that report none, and
   await cluster.call(InspectorService.traffic, request);
   t.deepEqual(
     links.map(({ trafficQueries }) => trafficQueries),
-    [2, 2, 0],
+    [2, 2, 2],
   );
   const serviceIds = Array.from({ length: 1001 }, () => "web");
   await t.throwsAsync(cluster.call(InspectorService.traffic, { ...request, serviceIds }), {

@@ -236,13 +236,13 @@ test("a following reader gets new tasks and node outages, and disconnecting ends
   t.regex((await two.ended)!.details, /has ended/);
 });
 
-test("a notice about one task does not end the logs of its node, also when it names no service", async (t) => {
+test("a notice about one task does not end the logs of its node", async (t) => {
   const world = await bed(t);
   const reading = read(t, world, { follow: true, streams: BOTH_AND_NOTICES });
   await bothAsked(world);
   world.agents[1].publish().rest();
   const publishing = world.agents[0].publish();
-  publishing.send(line({ ...world[2]!, serviceId: "" }, 1, "its log cannot be read", NOTICES));
+  publishing.send(line(world[2]!, 1, "its log cannot be read", NOTICES));
   publishing.send(line(world[2]!, 2, "later"));
   await world.cluster.until("the line is there", () => reading.lines.includes("later"));
   t.deepEqual(reading.notices, ["its log cannot be read"]);

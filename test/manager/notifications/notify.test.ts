@@ -27,7 +27,6 @@ import { takeSnapshot } from "../../../src/diagnosis/take-snapshot.js";
 import { checkPromotion } from "../../../src/manager/docker-guards/feature-use.js";
 import { enqueue, queueOf } from "../../../src/manager/features/monitoring/notifications/records.js";
 import { FEATURES } from "../../../src/manager/features.js";
-import { FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
 import { STACK_LABEL } from "../../../src/model/labels/stack-labels.js";
 import { oneLine } from "../../../src/model/text/message-parts.js";
 import { processService, TestCluster } from "../test-cluster.js";
@@ -96,12 +95,10 @@ test.serial("a problem is sent with its cause and command, also to a later targe
   await cluster.pass(90_000);
   for (const name of ["a", "b"]) t.deepEqual(titles(name), [BEGUN, ENDED]);
   t.regex((await tsctl("secret rm a")).stderr, /in use by notification target a/);
-  for (const engineVersion of ["0.1.0", "28.0.0"]) {
-    const other = Node.fromPartial({ description: { engine: { engineVersion } } });
-    t.throws(() => cluster.manager.store.view((read) => checkPromotion(read, other, FEATURES)), {
-      message: /notification target a/,
-    });
-  }
+  const docker = Node.fromPartial({ description: { engine: { engineVersion: "28.5.2" } } });
+  t.throws(() => cluster.manager.store.view((read) => checkPromotion(read, docker, FEATURES)), {
+    message: /notification target a/,
+  });
   t.is((await tsctl("notify rm a b")).stdout, "a\nb\n");
   t.is((await tsctl("secret rm a")).status, 0);
 });
@@ -256,12 +253,8 @@ test.serial("a silenced problem is listed, stops no heartbeat, and is sent when 
   await tsctl("notify rm a");
   t.like(await list(), [{ reason: "" }]);
   await tsctl("notify add a --url-secret a --errors-only");
-  const older = Node.fromPartial({ description: { engine: { labels: { [FEATURES_LABEL]: "notifications" } } } });
-  const promote = () => cluster.manager.store.view((read) => checkPromotion(read, older, FEATURES));
-  t.throws(promote, { message: /would ignore the silence of problem/ });
   await cluster.pass(45_000);
   t.deepEqual(titles("a"), ["Still an error: service web: 0 of 1 replicas run"]);
-  t.throws(promote, { message: /would ignore --errors-only of notification target a/ });
 
   const { stdout: other } = await tsctl("silence add --node host1 --for 7d --reason disk");
   t.is((await tsctl(`silence rm ${other.trim()}`)).stdout, other);
@@ -329,6 +322,6 @@ test.serial("a target that asks for deployments gets the outcome of each later r
   t.regex(message, /^Author: a client on .*\nCommit: abc1234\d*\nMessage: Free shipping\nNext step: tsctl why shop$/);
   t.like(deployment, { stack: "shop", release: bad, state: "failed", commit: origin.commit });
 
-  await cluster.addOlderManager();
-  t.regex(oneLine((await tsctl("notify add other --url-secret team --deployments")).stderr), /upgrade n1 first/);
+  await cluster.addDockerManager();
+  t.regex(oneLine((await tsctl("notify add other --url-secret team --deployments")).stderr), /on n1 first/);
 });

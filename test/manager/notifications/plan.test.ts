@@ -18,6 +18,7 @@ import { type AlertState, planAlerts } from "../../../src/manager/features/monit
 import { waitMs } from "../../../src/manager/features/monitoring/notifications/sender.js";
 import { type ClusterObjects, snapshotOf } from "../../../src/operations/snapshot/cluster-snapshot.js";
 import { NO_PINS } from "../../../src/operations/volumes/pins.js";
+import { AGENT_LABELS } from "../../agent-labels.js";
 import { overview, run, status } from "../../diagnosis/sample-backups.js";
 import { DOWN, idOf, NOW_MS, node, restarting, service, task } from "../../diagnosis/sample-cluster.js";
 import { routed, serving } from "../../diagnosis/sample-ingress.js";
@@ -87,7 +88,7 @@ const fullTable = (isPast: boolean): ClusterObjects => {
 const down = (...numbers: number[]) => ({ nodes: numbers.map((one) => node(`h${one}`, DOWN)) });
 const silent = { nodes: [node("h1", { status: { state: NodeStatus_State.UNKNOWN } })] };
 const reporting = (unchecked?: string[]): ClusterObjects => ({
-  nodes: [node("h1", {}, { "tswarm.features": "node-reports" })],
+  nodes: [node("h1", {}, AGENT_LABELS)],
   reports: new Map([
     [
       idOf("h1"),

@@ -8,10 +8,10 @@ import { Mount_Type as MountType, TaskState } from "../../../src/api/generated/d
 import { OneOffTasksService } from "../../../src/api/generated/tswarm/v1/one_off.js";
 import { oneOffMounts } from "../../../src/manager/features/tasks/one-off/mounts.js";
 import { toolboxTask } from "../../../src/manager/features/tasks/one-off/toolbox-task.js";
-import { FEATURES_LABEL, LOAD_BALANCER_LABEL } from "../../../src/model/labels/node-labels.js";
 import { isOneOff } from "../../../src/model/labels/task-label.js";
 import { oneLine } from "../../../src/model/text/message-parts.js";
 import { containerOf } from "../../../src/model/workload.js";
+import { AGENT_LABELS } from "../../agent-labels.js";
 import { execute } from "../../cli/run.js";
 import { withOneLine } from "../../one-line.js";
 import { processService, TestCluster } from "../test-cluster.js";
@@ -106,20 +106,20 @@ test("run says in one line why there can be no task, and leaves none", async (t)
   await cluster.until("no task is left", () => oneOffs(cluster).length === 0);
 
   const agent = cluster.agents[0]!;
-  agent.more = { engine: { labels: { [LOAD_BALANCER_LABEL]: "ipvs" } } };
+  agent.more = { engine: { engineVersion: "28.5.2" } };
   await agent.start();
   t.like(withOneLine(await run("far -- true")), {
     status: 1,
     stderr:
-      'tsctl: cannot run a task of far: node host1 does not support one-off tasks, because it is a Docker Swarm node or has an older tswarm; to learn how to upgrade, run "tsctl upgrade --help"\n',
+      'tsctl: cannot run a task of far: node host1 does not support one-off tasks, because it is a Docker Swarm node; to learn how to move a node to tswarm, run "tsctl migrate --help"\n',
   });
 });
 
-/** Starts a cluster whose agent has these features, with one task of the service web. */
-async function withTarget(t: ExecutionContext, features: string, container: object = {}) {
+/** Starts a cluster whose node runs tswarm or Docker, with one task of the service web. */
+async function withTarget(t: ExecutionContext, runs: "tswarm" | "Docker", container: object = {}) {
   const cluster = await TestCluster.start(t, 1);
   const agent = cluster.agents[0]!;
-  agent.more = { engine: { labels: { [LOAD_BALANCER_LABEL]: "ipvs", [FEATURES_LABEL]: features } } };
+  agent.more = { engine: runs === "tswarm" ? { labels: AGENT_LABELS } : { engineVersion: "28.5.2" } };
   await agent.start();
   const { id } = await cluster.createService(
     ServiceSpec.fromPartial({
@@ -141,7 +141,7 @@ for (const [title, settings, image, wanted] of [
   ["has the credentials for its registry", DROPS, "registry.test/box:1", { pullOptions: DROPS.pullOptions }],
 ] as const) {
   test(`a toolbox ${title}`, async (t) => {
-    const { cluster, target } = await withTarget(t, "one-off-tasks,toolboxes", settings);
+    const { cluster, target } = await withTarget(t, "tswarm", settings);
     const task = cluster.manager.store.view((read) =>
       toolboxTask(read, { taskId: target.id, image, registryAuth: "" }, "box", 0),
     );
@@ -152,12 +152,14 @@ for (const [title, settings, image, wanted] of [
 }
 
 test("exec --image says why there can be no toolbox, and leaves none", async (t) => {
-  const { cluster } = await withTarget(t, "one-off-tasks");
+  const { cluster } = await withTarget(t, "Docker");
   const exec = (line: string) => execute(["-s", cluster.socket, "exec", ...line.split(" ")]);
   t.like(await exec("--image box web"), {
     status: 1,
-    stderr: `tsctl: cannot start a toolbox in web.1: node host1 does not support toolboxes, because it is a Docker Swarm node or has an older tswarm\n  To learn how to upgrade:  tsctl upgrade --help\n`,
+    stderr: `tsctl: cannot start a toolbox in web.1: node host1 does not support toolboxes, because it is a Docker Swarm node\n  To learn how to move a node to tswarm:  tsctl migrate --help\n`,
   });
+  cluster.agents[0]!.more = { engine: { labels: AGENT_LABELS } };
+  await cluster.agents[0]!.start();
   await cluster.untilRunning((await cluster.createService(processService("script", 1))).id, 1);
   t.regex(
     oneLine((await exec("--image box script")).stderr),

@@ -9,7 +9,6 @@ import {
 import { BUDGET_LABEL } from "../../../src/model/budgets/budget-labels.js";
 import { PRE_STOP_FAILURE_LABEL, preStopAnswer, preStopRequest } from "../../../src/model/hooks/early-pre-stop.js";
 import { HOOK_LABEL } from "../../../src/model/hooks/lifecycle-hooks.js";
-import { FEATURES, FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
 import { readReport, writeReport } from "../../../src/model/status/task-report.js";
 import { startedUpdate } from "../../../src/model/status/update-report.js";
 import { containerOf } from "../../../src/model/workload.js";
@@ -122,11 +121,10 @@ test("a task on a node that would never answer pauses the update", async (t) => 
   const { nodeId } = member(world, 1);
   await world.store.update((tx) => {
     const node = structuredClone(tx.get("node", nodeId)!);
-    const older = FEATURES.filter((name) => name !== "early-pre-stop").join();
-    Object.assign(node.description!.engine!.labels, { [FEATURES_LABEL]: older });
+    Object.assign(node.description!.engine!, { engineVersion: "28.5.2", labels: {} });
     tx.update("node", node);
   });
   await deploy({ image: "two" });
   t.deepEqual(images(), ["one"]);
-  t.regex(status()!.message, /paused .* the task's node runs a tswarm that is too old/);
+  t.regex(status()!.message, /paused .* the task's node runs Docker/);
 });

@@ -44,7 +44,7 @@ export function replicated(replicas: number, more: ServiceFields = {}, version =
   });
 }
 
-/** The status of an update that began at a time. It has only a message, like that of an older leader. */
+/** The status of an update that began at a time. It has only a message, like that of a Docker leader. */
 export function statusSince(state: UpdateStatus["state"], seconds: number, message = ""): UpdateStatus {
   return { state, startedAt: { seconds, nanos: 0 }, completedAt: undefined, message };
 }

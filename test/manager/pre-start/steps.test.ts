@@ -353,7 +353,7 @@ test("steps that cannot run are refused, and so are all steps while a manager wo
   for (const [spec, message] of cases) await t.throwsAsync(cluster.createService(spec), { message });
   await admit(cluster.manager.store, nodeId(2), NodeRole.MANAGER);
   await t.throwsAsync(cluster.createService(labelled("migrate")), {
-    message: /needs this release of tswarm on all managers/,
+    message: /needs tswarm on all managers/,
   });
 });
 

@@ -1,4 +1,5 @@
 /** Tests what a recovered cluster holds, given the reports of its nodes. The state has db and web on the worker a. */
+
 import { status } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
 import { Node, Service, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
@@ -22,9 +23,9 @@ import {
 import { MOVES, PINS, pinnedTo } from "../../../src/manager/features/storage/volumes/records.js";
 import { isUnheard, recoveryOf } from "../../../src/manager/recovery-holds.js";
 import { addExtension } from "../../../src/manager/resource-records.js";
-import { FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
 import { CommittedState } from "../../../src/store/committed-state.js";
 import type { Transaction } from "../../../src/store/transaction.js";
+import { AGENT_LABELS } from "../../agent-labels.js";
 import { AllocatorWorld, network, service as serviceOn, task as taskOn } from "../allocator/world.js";
 
 const LATER = { version: 1000, createdMs: 2 ** 50 };
@@ -62,7 +63,7 @@ const AS_IT_WAS = [reported(DB), reported(WEB)];
 const WITHOUT_DB = [reported(DB, { isWanted: false }), reported(WEB)];
 
 function node(id: string, fields: Parameters<typeof Node.fromPartial>[0] = {}): Node {
-  const description = { hostname: id, engine: { labels: { [FEATURES_LABEL]: "recovery-holds" } } };
+  const description = { hostname: id, engine: { labels: AGENT_LABELS } };
   return Node.fromPartial({ id, description, status: { state: NodeState.READY }, ...fields });
 }
 

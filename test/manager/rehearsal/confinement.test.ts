@@ -1,4 +1,5 @@
 /** Tests which tasks of a rehearsal may run, and where. */
+
 import test from "ava";
 import { loadTask } from "../../../src/agent/backups/dump-task.js";
 import { shareAt } from "../../../src/agent/volumes/remote-mounts.js";
@@ -10,10 +11,10 @@ import { FILTERS, REHEARSAL } from "../../../src/manager/scheduler/filters.js";
 import type { NodeEntry } from "../../../src/manager/scheduler/node-entry.js";
 import { requirementsOf } from "../../../src/manager/scheduler/requirements.js";
 import { READ_ONLY_SOCKET_LABEL } from "../../../src/model/docker/docker-socket.js";
-import { FEATURES, FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
 import { PRIVILEGED_LABEL } from "../../../src/model/labels/spec-labels.js";
 import { PREDEFINED_LABEL } from "../../../src/model/network/node-local-networks.js";
 import { ALLOW_LABEL, confinementObstacle, inRehearsal, isConfined } from "../../../src/model/rehearsal.js";
+import { AGENT_LABELS } from "../../agent-labels.js";
 
 type Asked = Parameters<typeof ContainerSpec.create>[0] & {
   readonly network?: Parameters<typeof Network.create>[0];
@@ -73,22 +74,18 @@ test("the task that loads a dump is confined as its service is", (t) => {
   t.deepEqual(tasks.map(isConfined), [false, true]);
 });
 
-test("only nodes that know rehearsals get their tasks, also those that are allowed out", (t) => {
+test("only tswarm's nodes get the tasks of a rehearsal, also those that are allowed out", (t) => {
   const accepts = (task: Task, labels: Record<string, string>) => {
     const entry = { node: Node.fromPartial({ description: { engine: { labels } } }) } as NodeEntry;
     const wanted = requirementsOf(task, "spread", MANAGER_FEATURES);
     return !FILTERS[REHEARSAL]!.concerns(wanted) || FILTERS[REHEARSAL]!.accepts(entry, wanted, 0, 0);
   };
-  const nodes: readonly Record<string, string>[] = [
-    { [FEATURES_LABEL]: FEATURES.join() },
-    { [FEATURES_LABEL]: "backups" },
-    {},
-  ];
+  const nodes: readonly Record<string, string>[] = [AGENT_LABELS, {}];
   const verdicts = (task: Task) => nodes.map((labels) => accepts(task, labels));
-  t.deepEqual(verdicts(taskOf({})), [true, true, true]);
-  t.deepEqual(verdicts(inRehearsal(taskOf({}), "copy")), [true, false, false]);
-  t.deepEqual(verdicts(inRehearsal(taskOf(bind("/"), "copy"), "copy")), [true, false, false]);
-  t.deepEqual(verdicts(inRehearsal(taskOf(bind("/")), "copy")), [false, false, false]);
+  t.deepEqual(verdicts(taskOf({})), [true, true]);
+  t.deepEqual(verdicts(inRehearsal(taskOf({}), "copy")), [true, false]);
+  t.deepEqual(verdicts(inRehearsal(taskOf(bind("/"), "copy"), "copy")), [true, false]);
+  t.deepEqual(verdicts(inRehearsal(taskOf(bind("/")), "copy")), [false, false]);
 });
 
 test("a node finds the shares that a bind mount would reach", (t) => {

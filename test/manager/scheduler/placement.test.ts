@@ -8,6 +8,7 @@ import { rulesOf } from "../../../src/manager/scheduler/pending-group.js";
 import { placeOnItsNode } from "../../../src/manager/scheduler/placement.js";
 import { requirementsOf } from "../../../src/manager/scheduler/requirements.js";
 import { processRuntime } from "../../../src/model/workload.js";
+import { AGENT_LABELS } from "../../agent-labels.js";
 import {
   discrete,
   labelled,
@@ -311,20 +312,18 @@ test("an IPv6 task is placed only on nodes whose kernel and agent support IPv6",
   ]);
 });
 
-test("a task with a restricted port is placed neither on an older agent nor on Docker", (t) => {
+test("a task with a restricted port is not placed on Docker", (t) => {
   const engine = (labels: object, engineVersion = "") => ({ description: { engine: { labels, engineVersion } } });
-  const agent = { "tswarm.load-balancer": "nftables" };
-  const nodes = [
-    ready("new", engine({ ...agent, "tswarm.features": "publish-address" })),
-    ready("old", engine(agent)),
-    ready("docker", engine({}, "28.5.2")),
-  ];
+  const nodes = [ready("new", engine(AGENT_LABELS)), ready("docker", engine({}, "28.5.2"))];
   const restricted = {
     serviceAnnotations: { labels: { "tswarm.publish-on": "127.0.0.1:80" } },
     endpoint: { spec: { ports: [{ publishedPort: 80, targetPort: 80 }] } },
   };
   t.deepEqual(place(t, tasks(3, restricted), nodes).counts, { new: 3 });
-  t.regex(place(t, tasks(1, restricted), [nodes[1]!]).reasons[0]!, /supports publish-address; upgrade a node$/);
+  t.regex(
+    place(t, tasks(1, restricted), [nodes[1]!]).reasons[0]!,
+    /Docker does not support the label tswarm.publish-on/,
+  );
 });
 
 test("a task on an encrypted network goes where it can be encrypted, and the reason says why nowhere", (t) => {

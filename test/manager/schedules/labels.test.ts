@@ -49,28 +49,19 @@ test("schedules and managers that do not know them exclude each other", async (t
     cluster.manager.store.view((read) =>
       checkPromotion(read, Node.fromPartial({ description: { hostname: "old", engine: { engineVersion } } }), FEATURES),
     );
-  t.throws(promote("0.1.0"), { message: /would ignore the label tswarm.schedule of service report/ });
   t.throws(promote("28.5.2"), { message: /runs Docker, .* uses the label tswarm.schedule/ });
   await cluster.call(ControlService.removeService, { serviceId: id });
   await admit(cluster.manager.store, nodeId(2), NodeRole.MANAGER);
-  const message = /needs this release of tswarm on all managers/;
+  const message = /needs tswarm on all managers/;
   await t.throwsAsync(cluster.createService(jobSpec(EVERY_10S)), { message });
   await t.throwsAsync(cluster.call(SchedulesService.configureSchedules, { settings: ON }), { message });
 });
 
-test("a time limit and managers that have only schedules exclude each other", async (t) => {
+test("a time limit is refused while a Docker manager could lead, also for a job that has a schedule", async (t) => {
+  const job = await Job.create(t, jobSpec(EVERY_10S));
+  await job.cluster.addDockerManager();
   const limited = jobSpec({ ...EVERY_10S, "tswarm.schedule.timeout": "1h" });
-  const job = await Job.create(t, limited);
-  const { store } = job.cluster.manager;
-  const engine = { engineVersion: "0.1.0", labels: { "tswarm.features": "schedules" } };
-  const old = Node.fromPartial({ id: nodeId(2), role: NodeRole.MANAGER, description: { hostname: "old", engine } });
-  t.throws(() => store.view((read) => checkPromotion(read, old, FEATURES)), {
-    message: /would ignore the label tswarm.schedule.timeout of service report/,
-  });
-  await job.update(jobSpec(EVERY_10S));
-  await admit(store, old.id, NodeRole.MANAGER);
-  await store.update((tx) => tx.update("node", { ...tx.get("node", old.id)!, description: old.description }));
-  await t.throwsAsync(job.update(limited), { message: /timeout needs this release .* upgrade old first/ });
+  await t.throwsAsync(job.update(limited), { message: /timeout needs tswarm on all managers, .* on n1 first/ });
 });
 
 test("swarm-cronjob's expressions mean what they do there, and our own label keeps its meaning", (t) => {

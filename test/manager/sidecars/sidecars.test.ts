@@ -1,4 +1,5 @@
 /** Sidecars through a whole manager, with agents that speak the real protocol. */
+
 import test, { type ExecutionContext } from "ava";
 import { Node, type Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
@@ -8,8 +9,7 @@ import { readServiceUpdate } from "../../../src/cli/service/spec/update.js";
 import { checkPromotion, dockerLimitsOf } from "../../../src/manager/docker-guards/feature-use.js";
 import { newPin, PINS } from "../../../src/manager/features/storage/volumes/records.js";
 import { FEATURES } from "../../../src/manager/features.js";
-import { hasPlugins, neededPlugins } from "../../../src/manager/scheduler/plugins.js";
-import { FEATURES_LABEL, LOAD_BALANCER_LABEL } from "../../../src/model/labels/node-labels.js";
+import { whyNotOnDocker } from "../../../src/model/docker/docker-limits.js";
 import { NETWORK_OF_LABEL, ownerTaskId } from "../../../src/model/sidecars.js";
 import { safeRollback } from "../../../src/model/updates/safe-rollback.js";
 import { nodeId, TestCluster } from "../test-cluster.js";
@@ -181,14 +181,13 @@ test("both leave a node that is down, and scale down to the same slots", async (
   t.is((await pair.together())[0]?.slot, 1);
 });
 
-test("an earlier release and Docker get no sidecar, and an automatic rollback opens no way out", async (t) => {
+test("Docker gets no sidecar, and an automatic rollback opens no way out", async (t) => {
   const pair = await Pair.start(t);
   const task = (await pair.together())[0]!;
-  const labels = { [LOAD_BALANCER_LABEL]: "ipvs", [FEATURES_LABEL]: "restarts" };
-  const older = Node.fromPartial({ description: { hostname: "old", engine: { labels } } });
-  t.false(hasPlugins(neededPlugins(task, FEATURES), older));
-  t.throws(() => pair.cluster.manager.store.view((read) => checkPromotion(read, older, FEATURES)), {
-    message: /would ignore the network of another service/,
+  const docker = Node.fromPartial({ description: { hostname: "dock", engine: { engineVersion: "28.5.2" } } });
+  t.is(whyNotOnDocker(task.spec, [])?.what, "the network of another service");
+  t.throws(() => pair.cluster.manager.store.view((read) => checkPromotion(read, docker, FEATURES)), {
+    message: /uses the network of another service/,
   });
   t.like(dockerLimitsOf(pair.cluster.service(pair.app)!, FEATURES), [{ lackedBy: "node", isHarmless: false }]);
   t.is(safeRollback(draft("app", behind("vpn")), draft("app")).spec, undefined);

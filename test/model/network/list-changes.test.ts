@@ -189,7 +189,7 @@ for (const [text, open, guarded, allowFrom] of [
   ["from=10.0.0.1:5433 80:80 5432:5432", [], [80, 5432], "none"],
   ["from=office 80:80", [], [80], "office"],
 ] as const) {
-  test(`with ${text}, an older node opens the ports [${open}] of the mesh`, (t) => {
+  test(`with ${text}, a Docker node opens the ports [${open}] of the mesh`, (t) => {
     const stored = spec(text);
     const ports = stored.endpoint!.ports.map((port) => ({ ...port, publishMode: PublishMode.INGRESS }));
     const row = meshPortFields({ spec: stored, endpoint: { spec: stored.endpoint, ports, virtualIps: [] } });

@@ -91,7 +91,7 @@ const ENDPOINT = {
   virtualIps: [{ networkId: "ingress", addr: "10.0.0.2/24" }],
 };
 
-test("a row has restricted ports only where older agents and Docker do not look", (t) => {
+test("a row has restricted ports only where Docker does not look", (t) => {
   const cases = [
     [specOf(undefined), [53, 53, 54, 30_000], []],
     [specOf("wg0:53,wg0::80"), [54], [53, 53, 30_000]],
@@ -114,7 +114,7 @@ test("a row has restricted ports only where older agents and Docker do not look"
   );
 });
 
-test("a restricted port in host mode is assigned where older agents do not look", (t) => {
+test("a restricted port in host mode is assigned where Docker does not look", (t) => {
   const ports = [port(80, 80, { publishMode: PublishMode.HOST }), port(81, 81, { publishMode: PublishMode.HOST })];
   const old = Task.fromPartial({ serviceAnnotations: { name: "db" }, endpoint: { spec: { ports }, ports } });
   const task = { ...old, serviceAnnotations: withPublishLabel(old, { spec: specOf("wg0:81", ports) }) };

@@ -4,7 +4,7 @@ import type { Node, Service } from "../../../../api/generated/docker/swarmkit/v1
 import { NodeRole, NodeStatus_State as NodeState } from "../../../../api/generated/docker/swarmkit/v1/types.js";
 import { HeldService, Recovery } from "../../../../api/generated/tswarm/v1/recovery.js";
 import { timestampMs } from "../../../../api/time.js";
-import { hasFeature, isDockerNode } from "../../../../model/labels/node-labels.js";
+import { isTswarmAgent } from "../../../../model/labels/node-labels.js";
 import { stackOf } from "../../../../model/labels/stack-labels.js";
 import { isJob } from "../../../../model/service-spec.js";
 import { hasComposeMeaning } from "../../../../model/stacks/compose-meaning.js";
@@ -20,12 +20,11 @@ import { PINS } from "../../storage/volumes/records.js";
 export function beginRecovery(tx: Transaction, self: { readonly id: string; readonly hasSurvived: boolean }): void {
   const nodes = tx
     .all("node")
-    .filter(({ id, description }) => description && !isDockerNode(description) && (id !== self.id || self.hasSurvived));
+    .filter(({ id, description }) => isTswarmAgent(description) && (id !== self.id || self.hasSurvived));
   if (nodes.length === 0) return;
   const earlier = recoveryOf(tx);
   // Whoever recovers a cluster declares its other managers lost.
   const isAwaited = (node: Node): boolean =>
-    canReport(node) &&
     (node.role !== NodeRole.MANAGER || node.id === self.id) &&
     (node.status?.state !== NodeState.DOWN || earlier?.awaitedNodeIds.includes(node.id) === true);
   const awaited = nodes.filter(isAwaited);
@@ -35,7 +34,7 @@ export function beginRecovery(tx: Transaction, self: { readonly id: string; read
   const held = earlier?.services ?? [];
   const unconfirmed = (awaited.length > 0 ? tx.all("service") : [])
     .filter(
-      (service) => !isJob(service.spec) && !runsOnOlderNode(tx, service) && !held.some(({ id }) => id === service.id),
+      (service) => !isJob(service.spec) && !runsOnDockerNode(tx, service) && !held.some(({ id }) => id === service.id),
     )
     .map((service) => ({ ...heldService(service), isUnconfirmed: true }));
   addExtension(tx, RECOVERIES.kind);
@@ -68,10 +67,10 @@ export function heldService(service: Service): HeldService {
 }
 
 export function canReport(node: Node | undefined): boolean {
-  return hasFeature(node?.description, "recovery-holds");
+  return isTswarmAgent(node?.description);
 }
 
 /** Such a node would lose the rows of a held service, and could never confirm it. */
-function runsOnOlderNode(read: StoreReader, { id }: Service): boolean {
+function runsOnDockerNode(read: StoreReader, { id }: Service): boolean {
   return read.find("task", "service", id).some((task) => isOnNode(task) && !canReport(read.get("node", task.nodeId)));
 }

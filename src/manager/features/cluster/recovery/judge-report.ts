@@ -154,7 +154,7 @@ function isNewerTask(
   const { mode } = service.spec!;
   const slots = read.find("task", "service", service.id).map(({ slot }) => slot);
   const isAdded = mode?.$case === "replicated" && task.slot > mode.value.replicas && !slots.includes(task.slot);
-  // COMPAT(0.6.0): those managers have sent no digests.
+  // A task that a node got from a manager of 0.6.0 has no digest.
   return isAdded || (task.serviceDigest === "" && task.specVersion > (service.specVersion?.index ?? 0));
 }
 

@@ -3,7 +3,7 @@ import { status } from "@grpc/grpc-js";
 import { NodeRole, NodeStatus_State as NodeState } from "../../../../api/generated/docker/swarmkit/v1/types.js";
 import { type Blob, BlobPart, ImageBlobsService } from "../../../../api/generated/tswarm/v1/cluster_images.js";
 import { KeyedQueue } from "../../../../async/keyed-queue.js";
-import { hasFeature } from "../../../../model/labels/node-labels.js";
+import { isTswarmAgent } from "../../../../model/labels/node-labels.js";
 import { StatusError, unavailable } from "../../../../rpc/status-error.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import { hostnameOf } from "../../../calls/names.js";
@@ -46,7 +46,7 @@ export class NodeBlobs {
     const isOwn = ({ id }: Place) => id === this.#context.nodeId;
     return read
       .all("node")
-      .filter(({ description }) => hasFeature(description, "cluster-images"))
+      .filter(({ description }) => isTswarmAgent(description))
       .map((node): Place => {
         const answer = this.#answers.get(node.id);
         const state = node.status?.state === NodeState.DOWN ? "down" : answer && !answer.inventory ? "silent" : "up";

@@ -1,5 +1,3 @@
-/** Asks nodes what a tag stands for. The manager has no engine, and only engines know their certificates, mirrors and proxies. */
-import { status } from "@grpc/grpc-js";
 import type { Node } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState } from "../../../../api/generated/docker/swarmkit/v1/types.js";
 import {
@@ -10,7 +8,7 @@ import {
 import type { Clock } from "../../../../async/clock.js";
 import { parseImage } from "../../../../model/images/image-reference.js";
 import { isImageId } from "../../../../model/images/service-images.js";
-import { ENGINE_LABEL, hasFeature } from "../../../../model/labels/node-labels.js";
+import { ENGINE_LABEL, isTswarmAgent } from "../../../../model/labels/node-labels.js";
 import { StatusError } from "../../../../rpc/status-error.js";
 import type { NodeCaller } from "../../../access/own-call.js";
 import { forEachNode } from "../../../access/own-call.js";
@@ -24,7 +22,7 @@ export interface LocalFinding extends FindLocalResponse {
 
 export interface LocalSurvey {
   readonly found: readonly LocalFinding[];
-  /** The host names of the nodes that have not answered, or run an earlier release. */
+  /** The host names of the nodes that have not answered, or run Docker. */
   readonly silent: readonly string[];
 }
 
@@ -38,10 +36,6 @@ const LOCAL_TIMEOUT_MS = 4000;
 
 export function hasEngine(node: Node): boolean {
   return node.status?.state !== NodeState.DOWN && node.description?.engine?.labels[ENGINE_LABEL] !== undefined;
-}
-
-export function looksImagesUp({ description }: Node): boolean {
-  return hasFeature(description, "image-look-up");
 }
 
 export class ImageFinder {
@@ -93,8 +87,9 @@ export class ImageFinder {
   /** Asks the nodes what they have of an image. @param pinnedImage the image with the digest that the service has; empty for none */
   async survey(image: string, pinnedImage: string, nodes: readonly Node[]): Promise<LocalSurvey> {
     const found: LocalFinding[] = [];
-    const silent = nodes.filter((node) => !looksImagesUp(node)).map(hostnameOf);
-    await forEachNode(nodes.filter(looksImagesUp), async (node) => {
+    const isAsked = ({ description }: Node): boolean => isTswarmAgent(description);
+    const silent = nodes.filter((node) => !isAsked(node)).map(hostnameOf);
+    await forEachNode(nodes.filter(isAsked), async (node) => {
       const nodeId = node.id;
       const hostname = hostnameOf(node);
       try {
@@ -131,8 +126,7 @@ export class ImageFinder {
       return isValid ? answer : failure(`node ${hostnameOf(node)} returned an invalid digest`);
     } catch (error) {
       if (!(error instanceof StatusError)) throw error;
-      if (error.code !== status.UNIMPLEMENTED) return failure(error.message);
-      return failure(`the tswarmd on node ${hostnameOf(node)} cannot query registries, and may need an upgrade`);
+      return failure(error.message);
     }
   }
 }

@@ -16,14 +16,14 @@ import {
   recordText,
   withRecords,
 } from "../../../../model/images/service-images.js";
-import { isDockerNode } from "../../../../model/labels/node-labels.js";
+import { isDockerNode, isTswarmAgent } from "../../../../model/labels/node-labels.js";
 import { STACK_LABEL } from "../../../../model/labels/stack-labels.js";
 import { containerOf } from "../../../../model/workload.js";
 import type { Store } from "../../../../store/store.js";
 import type { NodeCaller } from "../../../access/own-call.js";
 import { missingImage } from "../cluster-images/admission.js";
 import { findImage } from "../cluster-images/records.js";
-import { hasEngine, ImageFinder, looksImagesUp } from "./image-finder.js";
+import { hasEngine, ImageFinder } from "./image-finder.js";
 import { chooseLocal, isRefused, refusalText, warningText } from "./local-choice.js";
 import { planResolution, type ResolveOptions, type TagLookUp } from "./resolution-plan.js";
 import { SharedLookUps } from "./shared-look-ups.js";
@@ -171,7 +171,7 @@ export class ImageResolver {
       (node.role === NodeRole.MANAGER ? 0 : 2) +
       (node.id === this.#selfId ? 0 : 1);
     return nodes
-      .filter((node) => looksImagesUp(node) && (fitting.has(node.id) || node.role === NodeRole.MANAGER))
+      .filter((node) => isTswarmAgent(node.description) && (fitting.has(node.id) || node.role === NodeRole.MANAGER))
       .sort((a, b) => rank(a) - rank(b));
   }
 }

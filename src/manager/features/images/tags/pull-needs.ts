@@ -16,7 +16,7 @@ import { slotUser, volumeBinding, volumeUses } from "../../../../model/volumes/v
 import { containerOf } from "../../../../model/workload.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import { serviceName } from "../../../calls/names.js";
-import { hasEngine, looksImagesUp } from "./image-finder.js";
+import { hasEngine } from "./image-finder.js";
 
 export interface PullNeed {
   readonly serviceId: string;
@@ -44,8 +44,7 @@ export function pullNeeds(read: StoreReader): readonly PullNeed[] {
 }
 
 export function takesContainers(node: Node): boolean {
-  const isOpen = acceptsTasks(node);
-  return isOpen && hasEngine(node) && looksImagesUp(node);
+  return acceptsTasks(node) && hasEngine(node);
 }
 
 function startsTasks({ spec }: Service): boolean {

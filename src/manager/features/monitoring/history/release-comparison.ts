@@ -76,7 +76,7 @@ export function isAwaited({ annotations }: ServiceSpec, releases: readonly Relea
 
 /**
  * Marks the schema migrations that no service waits for, since their tasks are gone after a prune and no rollback may
- * run them again. The mark is a dependency without a service, which older managers respect too.
+ * run them again. The mark is a dependency without a service.
  */
 export function withSchemaMigrations(read: StoreReader, release: Release, earlier: readonly Release[]): Release {
   const named = release.origin?.dependencies.filter(({ service }) => service !== "") ?? [];

@@ -9,7 +9,7 @@ import type { Subject, WordedProblem } from "../../../../diagnosis/problem.js";
 import { leaderGaps } from "../../../../diagnosis/sources/sources.js";
 import { isBeingDeployed } from "../../../../diagnosis/stacks/stacks.js";
 import { oneLine } from "../../../../log/one-line.js";
-import { hasFeature } from "../../../../model/labels/node-labels.js";
+import { isTswarmAgent } from "../../../../model/labels/node-labels.js";
 import { hasEnded, isWanted } from "../../../../model/task-states.js";
 import { isUpdating } from "../../../../model/updates/last-converged.js";
 import type { ClusterSnapshot } from "../../../../operations/snapshot/cluster-snapshot.js";
@@ -67,7 +67,7 @@ function conditionsOf(snapshot: ClusterSnapshot, problem: WordedProblem, nowMs: 
 function lacksSource(snapshot: ClusterSnapshot, { id, kind, subject, unchecked }: Alert): boolean {
   const { nodes, reports, tasksByService } = snapshot;
   const isSilent = (nodeId: string) =>
-    reports.has(nodeId) && hasFeature(nodes.get(nodeId)?.description, "node-reports") && !reportOf(snapshot, nodeId);
+    reports.has(nodeId) && isTswarmAgent(nodes.get(nodeId)?.description) && !reportOf(snapshot, nodeId);
   if (subject.kind === "node") {
     const node = nodes.get(subject.id);
     if (node?.status?.state !== NodeState.READY) return node !== undefined;

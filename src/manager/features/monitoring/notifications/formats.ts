@@ -60,7 +60,7 @@ export function requestOf(
       const test = entries.length === 0 && !release;
       const about = { id, time: new Date(timeMs).toISOString(), cluster: clusterName, test };
       const own = { ...about, title, message: body(MAX_BYTES), problems: entries, omitted, deployment: release };
-      // A workflow may post to Teams or read our keys, so it gets both. Up to 0.6.0 its URL had the kind webhook.
+      // A workflow may post to Teams or read our keys, so it gets both. A target that 0.6.0 has stored has the kind webhook.
       const isWorkflow = kind === "teams" || kindOf(url) === "teams";
       return json(url, isWorkflow ? { ...own, ...teamsMessage(title, own.message) } : own);
     }

@@ -9,7 +9,7 @@ import { type ReleaseNews, releaseLines, releaseTitle } from "./release-news.js"
 
 /** Webhooks get these keys, which are documented and must not change. */
 export interface Entry extends Pick<WordedProblem, "severity" | "subject" | "summary" | "cause" | "command"> {
-  /** COMPAT(0.3.0): a problem that such a leader has sent is resolved without it. */
+  /** An alert that 0.3.0 has stored is resolved without it. */
   readonly kind?: WordedProblem["kind"] | undefined;
   readonly status: "firing" | "resolved";
   /** The conditions that it is about; each appears again when it is resolved. */
@@ -17,7 +17,7 @@ export interface Entry extends Pick<WordedProblem, "severity" | "subject" | "sum
   readonly since: string;
   /** Whether it was sent before, and still lasts. */
   readonly repeated?: boolean;
-  /** Only an end has these three. COMPAT(0.3.0): one that such a leader has queued lacks them. */
+  /** Only an end has these three. One that 0.3.0 has queued lacks them. */
   readonly now?: string;
   readonly removed?: boolean;
   readonly until?: string;

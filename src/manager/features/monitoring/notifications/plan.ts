@@ -27,11 +27,11 @@ export interface Alert
   extends Pick<Condition, "id" | "subject" | "state" | "isEvent" | "unchecked">,
     Pick<WordedProblem, "severity" | "summary" | "returnsWithinMs" | "failedCheck" | "awaitedSuccesses"> {
   readonly sinceMs: number;
-  /** COMPAT(0.3.0): such a leader has not stored it. */
+  /** An alert that 0.3.0 has stored has none. */
   readonly kind?: WordedProblem["kind"];
   /** The id under which it was sent, if that was another. */
   readonly sentAs?: string | undefined;
-  /** When it was last sent. COMPAT(0.3.0): for an alert of such a leader, it is the time of the upgrade. */
+  /** When it was last sent. An alert that 0.3.0 has stored has none, and gets the time of the next check. */
   readonly sentMs?: number;
   /** Whether it was an error before it became a warning. */
   readonly wasError?: boolean;

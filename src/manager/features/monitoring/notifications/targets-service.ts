@@ -47,6 +47,7 @@ export function targetsService(
     listTargets: () =>
       store.view((read) => ({
         targets: TARGETS.all(read).map((one) => sender.statusOf(read, one)),
+        // COMPAT(0.7.0): its tsctl refuses --deployments without this.
         sendsDeployments: true,
       })),
     async addTarget(request, cause) {

@@ -7,15 +7,8 @@ import {
 } from "../../../../api/generated/docker/swarmkit/v1/types.js";
 import { getOrAdd } from "../../../../async/get-or-add.js";
 import { PROXY_PORTS } from "../../../../model/ingress/proxy-ports.js";
-import { lacksFeature } from "../../../../model/labels/node-labels.js";
-import {
-  allowLabelOf,
-  hasNameOrGateway,
-  listObstacle,
-  listsIn,
-  NAMES_SETTING,
-  withLabelValues,
-} from "../../../../model/network/allow-list-labels.js";
+import { ignoresAllowLists } from "../../../../model/labels/node-labels.js";
+import { allowLabelOf, listObstacle, listsIn, withLabelValues } from "../../../../model/network/allow-list-labels.js";
 import {
   ALLOW_TO_LABEL,
   NODE_ADDRESSES_LABEL,
@@ -42,22 +35,16 @@ export function whyUnenforced(task: Task, read: StoreReader): string | undefined
   if (!label) return undefined;
   const node = read.get("node", task.nodeId);
   const where = lacksLists(node) ? `on node ${hostnameOf(node)}` : listObstacle(task);
-  if (where) return `the label ${label} cannot be enforced ${where}`;
-  const isUnread = lacksNames(node) && hasNameOrGateway(task.serviceAnnotations);
-  return isUnread ? `${NAMES_SETTING} needs a newer tswarm on node ${hostnameOf(node)}` : undefined;
+  return where && `the label ${label} cannot be enforced ${where}`;
 }
 
 export function lacksLists(node: Node | undefined): boolean {
-  return lacksFeature(node?.description, "allow-lists");
-}
-
-export function lacksNames(node: Node | undefined): boolean {
-  return lacksFeature(node?.description, "allow-list-names");
+  return ignoresAllowLists(node?.description);
 }
 
 /** Whether two versions of a node can enforce the same lists. */
 export function enforcesSame(node: Node, previous: Node | undefined): boolean {
-  return [lacksLists, lacksNames].every((lacks) => lacks(node) === lacks(previous));
+  return lacksLists(node) === lacksLists(previous);
 }
 
 function amend(task: Task, read: StoreReader, last: Task | undefined): Task {

@@ -1,24 +1,16 @@
 /** Refuses a list of addresses that is wrong, or would not hold. Only changes are checked. */
-import type { Node, Service } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Service } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../../../api/generated/docker/swarmkit/v1/specs.js";
 import { quoted } from "../../../../model/labels/label-faults.js";
-import {
-  ALLOW_LABELS,
-  allowLabelOf,
-  hasNameOrGateway,
-  listBytes,
-  MAX_LIST_BYTES,
-} from "../../../../model/network/allow-list-labels.js";
+import { ALLOW_LABELS, allowLabelOf, listBytes, MAX_LIST_BYTES } from "../../../../model/network/allow-list-labels.js";
 import {
   ALLOW_FROM_LABEL,
-  ALLOW_TO_LABEL,
   type AllowLabel,
   type AllowList,
   allowListOf,
   scopeText,
 } from "../../../../model/network/allow-lists.js";
 import { idleNones, unpublishedScopes } from "../../../../model/network/list-ports.js";
-import { nameOrGatewayEntry } from "../../../../model/network/listed-names.js";
 import { nodeLocalDriver } from "../../../../model/network/node-local-networks.js";
 import { serviceNetworks } from "../../../../model/service-spec.js";
 import { ownerName } from "../../../../model/sidecars.js";
@@ -27,7 +19,7 @@ import { nameKey, type StoreReader } from "../../../../store/tables.js";
 import { hostnameOf } from "../../../calls/names.js";
 import type { ServiceWrite } from "../../../control/hooks.js";
 import { isNodeLost, isOnNode, isWanted } from "../../../task-rules/task-life.js";
-import { lacksLists, lacksNames } from "./assignments.js";
+import { lacksLists } from "./assignments.js";
 import { followers } from "./sources.js";
 
 /** @throws StatusError */
@@ -47,23 +39,17 @@ export function checkLists({ spec, stored }: ServiceWrite, read: StoreReader): v
 
 /** A task whose node cannot enforce the new list would be evicted, and might find no other node. @throws StatusError */
 function checkNodes(spec: ServiceSpec, stored: Service, read: StoreReader): void {
-  const refuse = (label: AllowLabel, lacks: (node: Node | undefined) => boolean, needed: string): void => {
-    const node = followers(stored, read)
-      .filter((task) => isOnNode(task) && isWanted(task))
-      .map(({ nodeId }) => read.get("node", nodeId))
-      .find((one) => lacks(one) && !isNodeLost(one));
-    if (!node) return;
-    throw failedPrecondition(
-      `label ${label}: node ${hostnameOf(node)} runs a task of the service, and needs this release of tswarm ${needed}; ` +
-        "upgrade the node, or move the task first",
-    );
-  };
   const label = allowLabelOf(spec.annotations);
-  if (label && !allowLabelOf(stored.spec?.annotations)) refuse(label, lacksLists, "and nf_tables to enforce it");
-  const entry = nameOrGatewayEntry(allowListOf(ALLOW_TO_LABEL, spec.annotations?.labels));
-  if (entry !== undefined && !hasNameOrGateway(stored.spec?.annotations)) {
-    refuse(ALLOW_TO_LABEL, lacksNames, `for the entry ${quoted(entry)}`);
-  }
+  if (!label || allowLabelOf(stored.spec?.annotations)) return;
+  const node = followers(stored, read)
+    .filter((task) => isOnNode(task) && isWanted(task))
+    .map(({ nodeId }) => read.get("node", nodeId))
+    .find((one) => lacksLists(one) && !isNodeLost(one));
+  if (!node) return;
+  throw failedPrecondition(
+    `label ${label}: node ${hostnameOf(node)} runs a task of the service, and needs tswarm and nf_tables to enforce the label; ` +
+      "move the task to another node first",
+  );
 }
 
 function* problemsOf(label: AllowLabel, spec: ServiceSpec | undefined, read: StoreReader): Iterable<string> {

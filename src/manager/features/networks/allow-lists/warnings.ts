@@ -2,7 +2,7 @@
 import type { ServiceSpec } from "../../../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeStatus_State as NodeState } from "../../../../api/generated/docker/swarmkit/v1/types.js";
 import { hasSameHttpLabels, serviceRouting } from "../../../../model/ingress/http-routes.js";
-import { hasFeature } from "../../../../model/labels/node-labels.js";
+import { isTswarmAgent } from "../../../../model/labels/node-labels.js";
 import { rangeAround } from "../../../../model/network/address.js";
 import { changedList } from "../../../../model/network/allow-list-labels.js";
 import { ALLOW_FROM_LABEL } from "../../../../model/network/allow-lists.js";
@@ -68,9 +68,9 @@ function closingNodes({ spec, stored }: ServiceWrite, read: StoreReader): readon
   const ports = newlyListedPorts(stored?.spec, spec);
   const lacking = ports.length > 0 ? read.all("node").filter(lacksLists) : [];
   const byRemedy = Map.groupBy(lacking, ({ description }) =>
-    hasFeature(description, "allow-list-labels")
+    isTswarmAgent(description)
       ? "to enforce the label, a node needs nf_tables"
-      : 'to enforce the label, a node needs tswarm 0.6.0 or later; to upgrade, run "tsctl upgrade"',
+      : 'to enforce the label, a node needs tswarm; run "tsctl migrate host" there',
   );
   return [...byRemedy].map(
     ([remedy, nodes]) =>

@@ -1,7 +1,7 @@
 /**
  * Makes existing networks attachable. The copies of a network in its tasks stay as they are, so no node is told
- * anything. Only the leader decides whether a container may attach, and leaders of all versions read the network
- * itself.
+ * anything. Only the leader decides whether a container may attach, and Docker's leaders read the network
+ * itself too.
  */
 import { NetworkChangesService } from "../../../../api/generated/tswarm/v1/network_changes.js";
 import { canBeAttachable } from "../../../../model/network/attachable.js";

@@ -1,7 +1,7 @@
 /** Refuses a driver for the cluster, or an algorithm for a service, that would not take effect. Only changes are checked. */
 import type { ClusterSpec } from "../../../../api/generated/docker/swarmkit/v1/specs.js";
 import type { NodeDescription } from "../../../../api/generated/docker/swarmkit/v1/types.js";
-import { hasFeature, isDockerNode, LOAD_BALANCER_LABEL } from "../../../../model/labels/node-labels.js";
+import { LOAD_BALANCER_LABEL } from "../../../../model/labels/node-labels.js";
 import {
   type Algorithm,
   algorithmOf,
@@ -62,7 +62,6 @@ export function checkAlgorithm({ spec, stored }: ServiceWrite, read: StoreReader
 function whyLacking(description: NodeDescription | undefined, algorithm: Algorithm): string | undefined {
   const driver = description?.engine?.labels[LOAD_BALANCER_LABEL];
   if (!description || driver === "none" || hasAlgorithm(description, algorithm)) return undefined;
-  if (isDockerNode(description)) return '(Docker): run "tsctl migrate host" there';
-  if (driver === undefined || !hasFeature(description, "load-balancing")) return "(older agent): upgrade tswarm there";
+  if (driver === undefined) return '(Docker): run "tsctl migrate host" there';
   return `(load balancer ${driver}): ${algorithmRemedy(algorithm, driver)}`;
 }

@@ -1,7 +1,7 @@
 /** Refuses native ports that would not take effect. Only changes are checked. */
 import type { ServiceSpec } from "../../../../api/generated/docker/swarmkit/v1/specs.js";
 import type { NodeDescription } from "../../../../api/generated/docker/swarmkit/v1/types.js";
-import { hasFeature, IPV6_LABEL, isDockerNode } from "../../../../model/labels/node-labels.js";
+import { IPV6_LABEL, isTswarmAgent } from "../../../../model/labels/node-labels.js";
 import { namesByText } from "../../../../model/network/load-balancing.js";
 import { nodeLocalDriver } from "../../../../model/network/node-local-networks.js";
 import { hasNativeIpv6, hasNativeMeshPort, NATIVE_IPV6_LABEL } from "../../../../model/ports/native-ipv6.js";
@@ -30,8 +30,7 @@ export function checkNativeNodes({ spec, stored }: ServiceWrite, read: StoreRead
 }
 
 function whyLacking(description: NodeDescription, isMesh: boolean): string | undefined {
-  if (isDockerNode(description)) return '(Docker): run "tsctl migrate host" there';
-  if (!hasFeature(description, "native-ipv6")) return "(older agent): upgrade tswarm there";
+  if (!isTswarmAgent(description)) return '(Docker): run "tsctl migrate host" there';
   const support = description.engine?.labels[IPV6_LABEL];
   if (!isMesh || support === "balanced") return undefined;
   const lack = support === "none" ? "no IPv6 in its kernel, or too small an MTU" : "its load balancer has no IPv6";

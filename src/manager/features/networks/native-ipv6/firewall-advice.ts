@@ -6,7 +6,7 @@ import {
   type NativePortChange,
   NetworkProbeService,
 } from "../../../../api/generated/tswarm/v1/probe.js";
-import { hasFeature } from "../../../../model/labels/node-labels.js";
+import { isTswarmAgent } from "../../../../model/labels/node-labels.js";
 import { namesByText } from "../../../../model/network/load-balancing.js";
 import { NATIVE_IPV6_LABEL } from "../../../../model/ports/native-ipv6.js";
 import { nativePortsText, newNativePorts } from "../../../../model/ports/native-ports.js";
@@ -77,7 +77,7 @@ interface Answer {
 }
 
 async function askNodes(nodes: readonly Node[], ports: NativePort[], caller: NodeCaller): Promise<readonly Answer[]> {
-  const able = nodes.filter(({ description }) => hasFeature(description, "native-ipv6"));
+  const able = nodes.filter(({ description }) => isTswarmAgent(description));
   const answers = new Map(able.map((node): [Node, Answer] => [node, { host: hostnameOf(node) }]));
   const lastTurn = AbortSignal.timeout(2 * TIMEOUT_MS);
   await forEachNode(able, async (node) => {

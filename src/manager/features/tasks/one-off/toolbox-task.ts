@@ -6,7 +6,7 @@ import { TaskState } from "../../../../api/generated/docker/swarmkit/v1/types.js
 import type { HoldToolboxRequest } from "../../../../api/generated/tswarm/v1/one_off.js";
 import { isClusterImage } from "../../../../model/images/cluster-images.js";
 import { imageProblem, parseImage } from "../../../../model/images/image-reference.js";
-import { hasFeature } from "../../../../model/labels/node-labels.js";
+import { isTswarmAgent } from "../../../../model/labels/node-labels.js";
 import { ONE_OFF_LABEL, TOOLBOX_OF_LABEL, taskLabel, toolboxTargetId } from "../../../../model/labels/task-label.js";
 import { hostAccessOf } from "../../../../model/privileges/host-access.js";
 import { ownerTaskId } from "../../../../model/sidecars.js";
@@ -62,10 +62,10 @@ function checkTarget(read: StoreReader, target: Task): ContainerSpec {
     );
   if (stateOf(target) < TaskState.STARTING || hasEnded(target)) throw refuse("is not running");
   const node = read.get("node", target.nodeId);
-  // An older agent would run the image in namespaces of its own.
-  if (hasFeature(node?.description, "toolboxes")) return container;
+  // Docker would run the image in namespaces of its own.
+  if (isTswarmAgent(node?.description)) return container;
   throw failedPrecondition(
-    `node ${hostnameOf(node)} does not support toolboxes, because it is a Docker Swarm node or has an older tswarm; to learn how to upgrade, run "tsctl upgrade --help"`,
+    `node ${hostnameOf(node)} does not support toolboxes, because it is a Docker Swarm node; to learn how to move a node to tswarm, run "tsctl migrate --help"`,
   );
 }
 

@@ -84,7 +84,7 @@ function problemOf(
   if (!record) {
     const update = `tsctl service update --force ${serviceName(service)}`;
     return wanted.isEnabled
-      ? `the schedule is not active, because its labels were stored while a manager did not support schedules; once all managers are upgraded, run "${update}"`
+      ? `the schedule is not active, because its labels were stored while a manager did not support schedules; once all managers run tswarm, run "${update}"`
       : "";
   }
   const doneMs = record.spans.findLast(({ fromMs }) => fromMs <= nowMs)?.toMs ?? 0;

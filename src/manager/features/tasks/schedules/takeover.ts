@@ -1,6 +1,6 @@
 /**
  * Passes a service from the orchestrator to its schedule, and back. The record is written in the transaction that changes the service, so the
- * orchestrator never sees a scheduled job without it. A label without a record, as an earlier release has stored it, has no effect.
+ * orchestrator never sees a scheduled job without it. A label without a record, as Docker or an earlier release has stored it, has no effect.
  */
 import type { Service } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import {
