@@ -43,7 +43,7 @@ done
 exec chroot . env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin sh -ec "cd /mnt; $2"`;
 
 const git = (...args: readonly string[]) => spawnSync("git", ["-C", PROJECT, ...args], { encoding: "utf8" });
-const declare =
+const declare: ReturnType<typeof skipWithout> =
   process.getuid?.() !== 0
     ? skipWithout("root")
     : git("cat-file", "-e", COMMIT).status === 0
