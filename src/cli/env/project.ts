@@ -6,8 +6,6 @@ import type { Invocation } from "../invocation.js";
 import { checkProjectName } from "../up/project.js";
 import { searchProject } from "../up/project-flags.js";
 
-/** What the leader has to support, as the subject of a sentence. */
-
 export function addProjectFlag(command: Command): Command {
   return command.option("-p, --project-name <name>", "Name of the project (default: the project in this folder)");
 }
