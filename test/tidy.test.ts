@@ -3,7 +3,9 @@ import { execFileSync } from "node:child_process";
 import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
+import { PREVIOUS_COMMIT } from "../scripts/series/list.js";
 import { BUNDLES } from "../src/host/installation.js";
+import { PREVIOUS_RELEASE } from "../src/model/nodes/levels.js";
 import { importsOf, PROJECT, sourceText } from "./sources.js";
 
 const MAX_BLOB_BYTES = 1 << 20;
@@ -58,6 +60,22 @@ test("no dead files: every module is imported or started", (t) => {
     (path) => !imported.has(path) && !path.endsWith(".test.ts") && !path.startsWith("docs/") && !named(path),
   );
   t.deepEqual(dead, []);
+});
+
+test("code for an earlier release is marked with the previous release, and with no older one", (t) => {
+  const marks = files
+    .filter((path) => /\.(tsx?|[cm]js|sh|proto|service|path)$/.test(path))
+    .flatMap((path) => (sourceText(path).match(/\bCOMPAT\b\S*/g) ?? []).map((mark) => ({ path, mark })))
+    .filter(({ path }) => path !== "test/tidy.test.ts");
+  t.deepEqual(
+    marks.filter(({ mark }) => !mark.startsWith(`COMPAT(${PREVIOUS_RELEASE})`)),
+    [],
+  );
+});
+
+test("the previous release is the latest one that the changelog gives a commit", (t) => {
+  const [, release, commit] = /^## (\S+)\n\nCommit (\w+)\./m.exec(sourceText("CHANGELOG.md")) ?? [];
+  t.deepEqual({ release, commit }, { release: PREVIOUS_RELEASE, commit: PREVIOUS_COMMIT });
 });
 
 test("package-lock.json names no registry", (t) => {

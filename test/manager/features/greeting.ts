@@ -54,6 +54,7 @@ function greeter(store: Store): Reconciler {
 
 export const GREETING: Feature = {
   labels: [serviceLabel(GREETING_LABEL, "the word with which the service is greeted", oneOf("hello", "hi"))],
+  newSettings: [{ level: 2, what: `the label ${GREETING_LABEL}`, isUsedBy: (spec) => greetingOf(spec) !== undefined }],
   use: {
     byService: ({ spec }) =>
       greetingOf(spec) !== undefined && harmful("manager", `the label ${GREETING_LABEL}`, "Docker greets nobody"),
