@@ -21,8 +21,12 @@ import { running, STEADY_LEADER, tasks } from "./with-cluster.js";
 const MANAGERS = ["host1", "host2", "host3"];
 const WORKER = "host4";
 const ON_MANAGERS = ["--constraint", "node.role==manager"];
-const SERVICES = ["web", "shop", "db", "monitor", "notes_app"];
+const SERVICES = ["web", "shop", "db", "office", "monitor", "notes_app"];
 const SHOP = "shop.example.test";
+/** The previous release sends such a route to its proxies in another form than this one. */
+const OFFICE_LABELS = [`host=${SHOP}`, "port=8000", "path=/office", "path-match=exact", "allow=192.0.2.0/24"].map(
+  (label) => `tswarm.http.${label}`,
+);
 const PORT = 8080;
 /** How many requests of each kind are awaited between two steps. */
 const REQUESTS = 40;
@@ -40,9 +44,11 @@ async function createServices(bed: HttpsBed, releasedTsctl: Tsctl, project: Upgr
     create("web", "--replicas", "3", "--publish", `${PORT}:80`, "--pre-start", "true", ...container),
     create("db", "--mount", "source=data,target=/data", ...container),
     create("shop", "--replicas", "2", ...ON_MANAGERS, ...route, "--env", "VERSION=1", "--", ...BACKEND),
+    create("office", ...ON_MANAGERS, ...OFFICE_LABELS.flatMap((label) => ["--label", label]), "--", ...BACKEND),
     create("monitor", "--mode", "global", "--constraint", "node.role==worker", "--", "/bin/sleep", "infinity"),
   ]);
   await bed.untilServed(SHOP);
+  await bed.untilServed(SHOP, { path: "/office", holds: ({ status }) => status === 403 });
   for (const url of urlsAt(bed.cluster, MANAGERS, PORT)) {
     await bed.cluster.until(`${url} answers`, async () => (await bed.curl(`${url}?[1-6]`)) === "1\n".repeat(6));
   }
@@ -76,6 +82,13 @@ function hostsWithLevel(cluster: Cluster): readonly string[] {
   return cluster.hosts.map(({ name }) => name).filter((name) => existsSync(join(cluster.stateDir(name), LEVEL_FILE)));
 }
 
+async function checkOfficeClosed(t: ExecutionContext, bed: HttpsBed, hosts: readonly string[]): Promise<void> {
+  for (const host of hosts) {
+    t.like(await bed.request(host, SHOP, { path: "/office" }), { status: 403 }, host);
+    t.like(await bed.echo(host, SHOP, { path: "/office/hours" }), { version: "1" }, host);
+  }
+}
+
 /** The worker has missed the upgrade, and the level has risen. */
 async function returnWorker(t: ExecutionContext, bed: HttpsBed, tsctl: Tsctl): Promise<void> {
   const { cluster } = bed;
@@ -90,6 +103,7 @@ async function returnWorker(t: ExecutionContext, bed: HttpsBed, tsctl: Tsctl): P
       .sort(),
     MANAGERS,
   );
+  await checkOfficeClosed(t, bed, bed.nodes);
   const { text } = await tsctl.outcome("why");
   t.regex(text, /host4.*gets no new tasks until it is upgraded.*tsctl upgrade root@/s);
 }
@@ -119,7 +133,7 @@ test("an upgrade from the previous release restarts no task and fails no request
     processes: SERVICES.flatMap((name) => running(cluster, name).map(({ id }) => taskProcess(id))).sort(),
   });
   const before = workload();
-  t.is(before.processes.length, 8);
+  t.is(before.processes.length, 9);
   const urls = urlsAt(cluster, MANAGERS, PORT);
   const published = new SteadyLoad(cluster, { from: CLIENT, urls, perSecond: 10, timeoutMs: 30_000 });
   // A real client has its own processor. One that waits behind a starting manager sends requests after a GOAWAY that it has not read yet.
@@ -134,6 +148,7 @@ test("an upgrade from the previous release restarts no task and fails no request
     await install(cluster, host, build);
     await untilNodes(cluster, READY_MANAGERS);
     await untilMoreRequests();
+    await checkOfficeClosed(t, bed, MANAGERS);
   };
 
   await untilMoreRequests();

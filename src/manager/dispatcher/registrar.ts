@@ -195,8 +195,14 @@ export class Registrar {
 
   #claim(link: RegistrarLink, held: readonly HeldNode[]): void {
     if (this.#stopped) return;
-    const nodeIds = held.map(({ nodeId }) => nodeId);
-    const stale = this.#liveness.claimed(nodeIds, link);
+    // A leader of the previous release may have admitted a node that this one refuses when it registers again.
+    const { tooOld = [], nodeIds = [] } = this.#options.store.view((read) =>
+      Object.groupBy(
+        held.map(({ nodeId }) => nodeId),
+        (nodeId) => (isTooOld(read.get("node", nodeId)?.description) ? "tooOld" : "nodeIds"),
+      ),
+    );
+    const stale = [...tooOld, ...this.#liveness.claimed(nodeIds, link)];
     if (stale.length > 0) link.superseded(stale);
     for (const { nodeId, origin } of held) {
       if (origin && this.#liveness.holderOf(nodeId) === link) this.#origins.set(nodeId, origin);

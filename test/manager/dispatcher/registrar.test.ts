@@ -12,6 +12,7 @@ import { FEATURES } from "../../../src/manager/features.js";
 import type { StatusError } from "../../../src/rpc/status-error.js";
 import { MemoryProposer } from "../../../src/store/proposer.js";
 import { Store } from "../../../src/store/store.js";
+import { engineOfRelease } from "../../agent-labels.js";
 import { gate } from "../../gate.js";
 import { ManualClock } from "../manual-clock.js";
 
@@ -72,6 +73,14 @@ test("unclaimed nodes become unknown and then down; claimed ones become ready ag
   clock.advance(4 * PERIOD_MS);
   await settled();
   t.deepEqual(["n1", "n2", "n3", "n4"].map(stateOf), ["READY", "DOWN", "READY", "DOWN"]);
+});
+
+test("the session of a node that is too old ends when a manager claims it", async (t) => {
+  const { store, open, over } = await bed(t, { n1: NodeState.READY, n2: NodeState.READY });
+  const { description } = Node.fromPartial({ description: { engine: engineOfRelease("older") } });
+  await store.update((tx) => tx.update("node", { ...tx.get("node", "n2")!, description }));
+  open("m2").claim(held(["n1", "n2"]));
+  t.deepEqual(over, ["n2 at m2"]);
 });
 
 test("a node whose manager disconnects during its registration still times out", async (t) => {
