@@ -1,20 +1,13 @@
 /** The engine labels by which a test's node passes for one of this build's agents. */
 
 import type { EngineDescription } from "../src/api/generated/docker/swarmkit/v1/types.js";
-import {
-  FEATURES,
-  FEATURES_LABEL,
-  LEVEL_LABEL,
-  LOAD_BALANCER_LABEL,
-  PACKET_FILTER_LABEL,
-} from "../src/model/labels/node-labels.js";
+import { LEVEL_LABEL, LOAD_BALANCER_LABEL, PACKET_FILTER_LABEL } from "../src/model/labels/node-labels.js";
 import { OWN_LEVEL, PREVIOUS_RELEASE, releaseOfLevel } from "../src/model/nodes/levels.js";
 
 export const AGENT_LABELS: Readonly<Record<string, string>> = {
   [LOAD_BALANCER_LABEL]: "nftables",
   [PACKET_FILTER_LABEL]: "nftables",
   [LEVEL_LABEL]: String(OWN_LEVEL),
-  [FEATURES_LABEL]: FEATURES.join(),
 };
 
 /** Returns what an agent reports as its engine: one of this build, of the previous release, or of one before that. */

@@ -172,7 +172,7 @@ export function buildCommandTree(perform: Perform, loaded: LoadedCommands): Comm
 }
 
 /** Adds those of the entries that were loaded to a parent command, with their subcommands and flags. */
-export function addEntries(
+function addEntries(
   parent: Command,
   maker: CommandMaker,
   entries: readonly CommandEntry[],
@@ -204,7 +204,7 @@ function addHelpCommand(group: Command): Command {
 }
 
 /** Returns the top-level entries that have this name or alias: one, or none. */
-export function entriesNamed(word: string): readonly CommandEntry[] {
+function entriesNamed(word: string): readonly CommandEntry[] {
   return TOP_LEVEL.filter((entry) => isNamed(entry, word));
 }
 

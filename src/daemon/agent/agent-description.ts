@@ -20,8 +20,6 @@ import {
   DISK_PRESSURE_LABEL,
   ENCRYPTION_LABEL,
   ENCRYPTION_PROBLEM_LABEL,
-  FEATURES,
-  FEATURES_LABEL,
   IPV6_LABEL,
   LEVEL_LABEL,
   LISTENERS_LABEL,
@@ -43,6 +41,7 @@ import type { TemplateNode } from "../../model/template/task-template.js";
 import { interfaceAddresses } from "../addresses/interface-addresses.js";
 import { sshPorts } from "../addresses/ssh-ports.js";
 import type { AgentOptions } from "./agent-options.js";
+import { previousCapabilities } from "./previous-capabilities.js";
 
 export interface AgentFacts {
   readonly hostname: string;
@@ -82,7 +81,7 @@ export function describeAgent(agent: AgentFacts): NodeDescription {
       [PACKET_FILTER_LABEL]: facts.packetFilter,
       [VERSION_LABEL]: BUILD_VERSION,
       [LEVEL_LABEL]: String(OWN_LEVEL),
-      [FEATURES_LABEL]: FEATURES.filter((name) => name !== "allow-lists" || facts.packetFilter === "nftables").join(),
+      ...previousCapabilities(facts.packetFilter),
       [IPV6_LABEL]: ipv6Support(facts),
       [ENCRYPTION_LABEL]: facts.encryption.join() || "none",
       ...(encryptionProblem !== "" && { [ENCRYPTION_PROBLEM_LABEL]: encryptionProblem }),

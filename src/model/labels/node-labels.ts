@@ -57,90 +57,8 @@ export const VERSION_LABEL = "tswarm.version";
 /** The highest level of a cluster that the node's tswarm supports; see src/model/nodes/levels.ts. */
 export const LEVEL_LABEL = "tswarm.level";
 
-/** What the node's tswarm can do that earlier releases ignore, separated by commas; see {@link Feature}. */
-export const FEATURES_LABEL = "tswarm.features";
-export const FEATURES = [
-  "volume-pins",
-  "pre-start",
-  "host-gateway",
-  "image-look-up",
-  "image-access",
-  "task-sockets",
-  "load-balancing",
-  "history",
-  "http-routes",
-  "publish-address",
-  "schedules",
-  "run-timeouts",
-  "restore-pauses",
-  "backups",
-  "backup-checks",
-  "backup-makers",
-  "change-backups",
-  "dump-loads",
-  "offline-loads",
-  "pinned-directories",
-  "pinned-files",
-  "anonymous-volumes",
-  "route-rules",
-  "tmpfs-owners",
-  "secret-env",
-  "project-files",
-  "file-owners",
-  "system-paths",
-  "raw-file-names",
-  "cluster-images",
-  "default-encryption",
-  "node-reports",
-  "notifications",
-  "silences",
-  "restarts",
-  "pseudo-ipv4",
-  "ipv6-egress",
-  "internal-dns",
-  "lan-networks",
-  "sidecars",
-  "budgets",
-  "lifecycle-hooks",
-  "early-pre-stop",
-  "native-ipv6",
-  "readiness",
-  "single-primary",
-  "rehearsal",
-  "deployments",
-  "one-off-tasks",
-  "toolboxes",
-  "compose-meaning",
-  "kept-hostnames",
-  "route-conditions",
-  "proxy-protocol",
-  "route-fallbacks",
-  "route-checks",
-  "same-node",
-  "allow-lists",
-  "allow-list-labels",
-  "project-defaults",
-  "hostless-checks",
-  "refused-gateways",
-  "shared-addresses",
-  "recovery-holds",
-  "team-notifications",
-  "allow-list-names",
-  "project-variables",
-] as const;
-export type Feature = (typeof FEATURES)[number];
-
 /** What the node of a one-off task needs, in the form of a plugin. */
 export const ONE_OFFS = { type: "Feature", name: "one-off tasks" } as const;
-
-export function hasFeature(description: NodeDescription | undefined, feature: Feature): boolean {
-  return description?.engine?.labels[FEATURES_LABEL]?.split(",").includes(feature) ?? false;
-}
-
-/** Whether a node is known to lack a feature. One that has not said what it runs is not. */
-export function lacksFeature(description: NodeDescription | undefined, feature: Feature): boolean {
-  return (isTswarmAgent(description) || isDockerNode(description)) && !hasFeature(description, feature);
-}
 
 /** Whether the node's agent is tswarm's. */
 export function isTswarmAgent(description: NodeDescription | undefined): boolean {
@@ -159,10 +77,10 @@ export function ignoresAllowLists(description: NodeDescription | undefined): boo
 
 /** Whether the node's agent is dockerd, which always reports its version. A node that has never registered is neither this nor tswarm's. */
 export function isDockerNode(description: NodeDescription | undefined): boolean {
-  const { engineVersion = "", labels = {} } = description?.engine ?? {};
+  const { engineVersion = "" } = description?.engine ?? {};
   // Versions below 1 are tswarm's own: Swarm mode came with Docker 1.12.
   const isDockerVersion = engineVersion !== "" && !engineVersion.startsWith("0.");
-  return isDockerVersion && !isTswarmAgent(description) && labels[FEATURES_LABEL] === undefined;
+  return isDockerVersion && !isTswarmAgent(description);
 }
 
 /**

@@ -4,7 +4,7 @@ import test from "ava";
 import { Node } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeRole } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { DeploymentPlan, DeploymentsService } from "../../../src/api/generated/tswarm/v1/deployments.js";
-import { CheckDowngradeRequest, DowngradesService } from "../../../src/api/generated/tswarm/v1/downgrades.js";
+import { DowngradesService } from "../../../src/api/generated/tswarm/v1/downgrades.js";
 import { LevelsService } from "../../../src/api/generated/tswarm/v1/levels.js";
 import { CheckChangesRequest, PlannerService } from "../../../src/api/generated/tswarm/v1/planner.js";
 import { combineFeatures, type Feature } from "../../../src/manager/feature.js";
@@ -45,12 +45,11 @@ test("deployments wait for the last upgrade while repairs work, and the first on
     1,
   );
   t.is(levelIn(cluster), FIRST_LEVEL, "a refused deployment leaves the way back open");
-  const downgrade = CheckDowngradeRequest.fromPartial({});
-  t.deepEqual((await cluster.call(DowngradesService.check, downgrade)).settings, []);
+  t.deepEqual((await cluster.call(DowngradesService.check, {})).settings, []);
 
   await run(deploy(web(3)));
   t.is(levelIn(cluster), OWN_LEVEL);
-  t.is((await cluster.call(DowngradesService.check, downgrade)).settings.length, 1);
+  t.is((await cluster.call(DowngradesService.check, {})).settings.length, 1);
   const { stdout } = await run("events --since 2020-01-01 --until 0s --filter type=cluster");
   t.is(stdout.match(/can no longer be downgraded/g)?.length, 1, stdout);
 });
