@@ -243,7 +243,7 @@ export async function planStack(
 /** A leader that runs Docker cannot make a network attachable, so that is only reported. */
 async function forManagers(connection: Connection, plan: StackPlan): Promise<StackPlan> {
   if (!plan.attachable?.length || (await canMakeAttachable(connection))) return plan;
-  const refused = { option: "attachable", inCluster: "false", inFile: "true", needsTswarm: true } as const;
+  const refused = { option: "attachable", inCluster: "false", inFile: "true", needsUpgrade: true } as const;
   const drift = plan.attachable.map(({ name }) => ({ network: name, ...refused }));
   return { ...plan, attachable: [], drift: [...plan.drift, ...drift] };
 }

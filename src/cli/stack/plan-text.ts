@@ -24,8 +24,8 @@ export function upToDateText(stack: string, isImagesOnly: boolean, lostSchemaMig
 
 /** Returns a line for each option of a network that the cluster cannot change. */
 export function driftLines({ drift, stack }: StackPlan): readonly string[] {
-  return drift.map(({ network, option, inCluster, inFile, needsTswarm }) => {
-    const remedy = needsTswarm
+  return drift.map(({ network, option, inCluster, inFile, needsUpgrade }) => {
+    const remedy = needsUpgrade
       ? "deploy again once the managers run tswarm instead of Docker"
       : `an existing network cannot be changed; to get a new network with this setting, give the network a different "name:" in the Compose file (see docs/larger-networks.md); to keep the name instead, remove the stack with "tsctl stack rm ${stack}", and deploy again`;
     return `network ${network} is not changed: its setting "${option}" is ${inCluster} in the cluster, but ${inFile} in the Compose file; ${remedy}`;

@@ -19,7 +19,7 @@ export interface NetworkDrift {
   readonly inCluster: string;
   readonly inFile: string;
   /** Set if only Docker's leader prevents the change. */
-  readonly needsTswarm?: true;
+  readonly needsUpgrade?: true;
 }
 
 const NOTHING = "none";
