@@ -47,7 +47,7 @@ export function chosenSocket(labels: Labels): SocketChoice | undefined {
 }
 
 /** Whether only a node with {@link SOCKET_PLUGIN} may run a container: another would give it the engine's socket, with all rights. */
-export function needsUpgradeSocket(labels: Labels, mounts: readonly Mount[]): boolean {
+export function needsTswarmSocket(labels: Labels, mounts: readonly Mount[]): boolean {
   return (chosenSocket(labels) ?? "engine") !== "engine" && mounts.some(isSocketMount);
 }
 

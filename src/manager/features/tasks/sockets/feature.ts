@@ -1,7 +1,7 @@
 /** Containers that mount Docker's socket get tswarm's, or one that only reads. */
 import { READ_ONLY_SOCKET } from "../../../../model/docker/docker-limits.js";
 import {
-  needsUpgradeSocket,
+  needsTswarmSocket,
   readsSocketOnly,
   SOCKET_LABELS,
   SOCKET_PLUGIN,
@@ -19,7 +19,7 @@ export const SOCKETS: Feature = {
   },
   plugin({ spec }) {
     const container = containerOf(spec);
-    return container !== undefined && needsUpgradeSocket(container.labels, container.mounts) && SOCKET_PLUGIN;
+    return container !== undefined && needsTswarmSocket(container.labels, container.mounts) && SOCKET_PLUGIN;
   },
   admission: [{ paths: WRITTEN, prepare: async ({ spec, stored }) => ({ spec: withSocketMark(spec, stored?.spec) }) }],
   leader: ({ store }) => ({ adopt: () => markDockerServices(store) }),
