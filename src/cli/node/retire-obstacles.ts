@@ -1,7 +1,7 @@
 /** Finds what keeps a service of a dead node off all other nodes. The module is pure. */
 import type { Node, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { acceptsTasks } from "../../model/nodes/node-state.js";
 import { withoutTie } from "../../model/nodes/node-ties.js";
 import { withConstraints } from "../../model/stacks/user-stop.js";
 import { allowedNodes } from "../../operations/volumes/left-data-warnings.js";
@@ -18,10 +18,6 @@ export type Obstacle =
   | { readonly kind: "constraints"; readonly constraints: readonly string[] }
   | { readonly kind: "other" };
 
-export function isOpen({ status, spec }: Node): boolean {
-  return status?.state === NodeState.READY && spec?.availability === Availability.ACTIVE;
-}
-
 /** Whether a node suits a service once its tie to the dead node is lifted. */
 export function canRun({ spec }: Service, other: Node, { node }: NodeFacts): boolean {
   const freed = withoutTie(spec!, node.id);
@@ -31,7 +27,7 @@ export function canRun({ spec }: Service, other: Node, { node }: NodeFacts): boo
 /** @returns undefined if a node can take the service */
 export function obstacleOf(service: Service, facts: NodeFacts): Obstacle | undefined {
   const suited = facts.nodes.filter((node) => node.status?.state === NodeState.READY && canRun(service, node, facts));
-  if (suited.some(isOpen)) return undefined;
+  if (suited.some(acceptsTasks)) return undefined;
   if (suited[0]) return { kind: "inactive", node: suited[0] };
   const spec = withoutTie(service.spec!, facts.node.id);
   const unsatisfiedBy = (node: Node): readonly string[] =>
@@ -39,7 +35,7 @@ export function obstacleOf(service: Service, facts: NodeFacts): Obstacle | undef
       (one) => allowedNodes(withConstraints(spec, [one]), [node]).length === 0,
     );
   const [constraints] = facts.nodes
-    .filter((node) => isOpen(node) && lackOfNodes(spec, [node]) === undefined)
+    .filter((node) => acceptsTasks(node) && lackOfNodes(spec, [node]) === undefined)
     .map(unsatisfiedBy)
     .sort((a, b) => a.length - b.length);
   return constraints ? { kind: "constraints", constraints } : { kind: "other" };

@@ -3,13 +3,13 @@ import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1
 import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import {
   NodeRole,
-  NodeStatus_State as NodeState,
   RaftMemberStatus_Reachability as Reachability,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { DrainPlan } from "../../api/generated/tswarm/v1/drains.js";
 import { attempt } from "../../async/attempt.js";
 import { isDown } from "../../diagnosis/facts.js";
 import { nodeMatches, parseConstraints } from "../../model/constraint.js";
+import { acceptsTasks } from "../../model/nodes/node-state.js";
 import { retireCommand, tiedNode } from "../../model/nodes/node-ties.js";
 import { hasEnded } from "../../model/task-states.js";
 import { counted } from "../../model/text/format.js";
@@ -87,10 +87,7 @@ export function planRefusal({ moves, unplaced }: DrainPlan): string | undefined 
 
 /** Checks what can be known without the leader's plan. */
 function constraintRefusal({ node, nodes, services, tasks }: RetirementFacts): string | undefined {
-  const otherNodes = nodes.filter(
-    ({ id, spec, status }) =>
-      id !== node.id && status?.state === NodeState.READY && spec?.availability === Availability.ACTIVE,
-  );
+  const otherNodes = nodes.filter((other) => other.id !== node.id && acceptsTasks(other));
   const running = new Set(tasks.filter((task) => !hasEnded(task)).map(({ serviceId }) => serviceId));
   const stuck = services.filter(
     (service) =>

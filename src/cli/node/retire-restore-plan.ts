@@ -4,6 +4,7 @@
 
 import type { Node, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { VolumeRestore } from "../../api/generated/tswarm/v1/restores.js";
+import { acceptsTasks } from "../../model/nodes/node-state.js";
 import { tiedNode } from "../../model/nodes/node-ties.js";
 import { hasSchedule } from "../../model/schedules/labels.js";
 import { hasRunToEnd } from "../../model/stacks/runs-once.js";
@@ -15,7 +16,7 @@ import { serviceName } from "../../operations/objects.js";
 import { bestNode, takesTasks } from "../../stacks/project/one-node.js";
 import type { NodeData, NodeFacts } from "./retire-data.js";
 import { keptTogether } from "./retire-groups.js";
-import { canRun, isOpen, type Obstacle, obstacleOf } from "./retire-obstacles.js";
+import { canRun, type Obstacle, obstacleOf } from "./retire-obstacles.js";
 
 /** What the leader has said of a volume. It is empty for one without a backup. */
 export interface BackupAnswer {
@@ -101,7 +102,7 @@ export function planRecovery(
   const together = keptTogether(facts);
   const kept = waiting.filter((one) => together.services.includes(serviceName(one)));
   const restores = kept.flatMap(dataOf).flatMap(({ fate, restore }) => (fate === "restored" ? restore! : []));
-  const home = bestNode(facts.nodes.filter(isOpen), (node) => [
+  const home = bestNode(facts.nodes.filter(acceptsTasks), (node) => [
     restores.some(({ nodeId }) => nodeId === node.id),
     node.id === together.nodeId,
     takesTasks(node),

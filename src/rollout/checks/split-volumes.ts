@@ -1,10 +1,9 @@
 /** Warns when a service needs volumes that are on different nodes, and says which moves bring them together. Pure. */
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { attempt } from "../../async/attempt.js";
 import { nodeMatches, parseConstraints } from "../../model/constraint.js";
+import { acceptsTasks } from "../../model/nodes/node-state.js";
 import { tsctl } from "../../model/text/shell-quote.js";
 import {
   type JoinedVolumes,
@@ -53,7 +52,7 @@ function remedy(set: JoinedVolumes, filled: readonly VolumePin[], nodes: readonl
   // A directory of a host cannot be moved, only restored.
   const cost = (node: Node) => awayFrom(node).reduce((sum, name) => sum + (directoryOf(name) ? filled.length : 1), 0);
   const [target] = nodes
-    .filter(({ status, spec }) => status?.state === NodeState.READY && spec?.availability === Availability.ACTIVE)
+    .filter(acceptsTasks)
     .filter((node) => nodeMatches(constraints, node))
     .sort((a, b) => cost(a) - cost(b) || nodeName(a).localeCompare(nodeName(b)));
   if (!target)

@@ -7,14 +7,11 @@ import {
   NodeSpec_Availability as Availability,
   type ServiceSpec,
 } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import {
-  Mount_Type as MountType,
-  NodeRole,
-  NodeStatus_State as NodeState,
-} from "../../api/generated/docker/swarmkit/v1/types.js";
+import { Mount_Type as MountType, NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { nodeConstraint } from "../../model/constraint.js";
 import { ENGINE_PROBLEM_LABEL, isDockerNode } from "../../model/labels/node-labels.js";
 import { nodeName } from "../../model/nodes/node-name.js";
+import { acceptsTasks } from "../../model/nodes/node-state.js";
 import { serviceNetworks } from "../../model/service-spec.js";
 import { hasComposeMeaning } from "../../model/stacks/compose-meaning.js";
 import { cleanPath } from "../../model/volumes/volume-directories.js";
@@ -143,10 +140,10 @@ export function fits(spec: ServiceSpec, node: Node, { copies }: OneNodeFacts): b
   return hasData && allowedNodes(spec, [node]).length > 0 && lackOfNodes(spec, [node]) === undefined;
 }
 
-export function takesTasks({ status, spec, description }: Node): boolean {
+export function takesTasks(node: Node): boolean {
+  const { description } = node;
   const runsContainers = description?.engine?.labels[ENGINE_PROBLEM_LABEL] === undefined;
-  const isOpen = status?.state === NodeState.READY && spec?.availability === Availability.ACTIVE;
-  return isOpen && runsContainers && !isDockerNode(description);
+  return acceptsTasks(node) && runsContainers && !isDockerNode(description);
 }
 
 /** Returns the node with the highest scores, of which an earlier one outweighs all later ones; then the first name. */

@@ -1,9 +1,6 @@
 /** Decides which services of a project start their new task before the old one stops. The module is pure. */
 import type { Network, Node, Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
-import {
-  NodeSpec_Availability as Availability,
-  type ServiceSpec,
-} from "../../../api/generated/docker/swarmkit/v1/specs.js";
+import type { ServiceSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import {
   UpdateConfig_UpdateOrder as Order,
   PortConfig_PublishMode as PublishMode,
@@ -13,7 +10,7 @@ import { attempt } from "../../../async/attempt.js";
 import { ConstraintError, nodeMatches, parseConstraints } from "../../../model/constraint.js";
 import { serviceRouting } from "../../../model/ingress/http-routes.js";
 import { isLanNetwork } from "../../../model/network/lan-networks.js";
-import { isDown } from "../../../model/nodes/node-state.js";
+import { isActive, isDown } from "../../../model/nodes/node-state.js";
 import { DEFAULT_UPDATE } from "../../../model/policy-defaults.js";
 import { readHostPrivileges } from "../../../model/privileges/host-privileges.js";
 import { serviceNetworks } from "../../../model/service-spec.js";
@@ -134,9 +131,7 @@ function hasRoom(service: StackService, { nodes, tasks }: OverlapFacts): boolean
     const allowed = (placement?.maxReplicas || Number.POSITIVE_INFINITY) - onNode.filter(isOwn).length;
     return Math.max(0, Math.min(fitting("nanoCpus"), fitting("memoryBytes"), allowed));
   };
-  const suitable = nodes.filter(
-    (node) => node.spec?.availability === Availability.ACTIVE && !isDown(node) && nodeMatches(constraints, node),
-  );
+  const suitable = nodes.filter((node) => isActive(node) && !isDown(node) && nodeMatches(constraints, node));
   const own = running.filter(isOwn);
   const replicas = tasksAtOnce(service.spec);
   if (replicas === undefined)
