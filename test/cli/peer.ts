@@ -28,6 +28,7 @@ import { DrainsService } from "../../src/api/generated/tswarm/v1/drains.js";
 import { HistoryService } from "../../src/api/generated/tswarm/v1/history.js";
 import { ImageAccessService, NodeImage } from "../../src/api/generated/tswarm/v1/images.js";
 import { IngressService } from "../../src/api/generated/tswarm/v1/ingress.js";
+import { LevelsService } from "../../src/api/generated/tswarm/v1/levels.js";
 import { InspectorService, type NodeObservation } from "../../src/api/generated/tswarm/v1/link.js";
 import { LocalManagerService, ManagerStatusResponse } from "../../src/api/generated/tswarm/v1/manager.js";
 import { NodeMembersService } from "../../src/api/generated/tswarm/v1/members.js";
@@ -39,6 +40,7 @@ import { SchedulesService } from "../../src/api/generated/tswarm/v1/schedules.js
 import { SilencesService } from "../../src/api/generated/tswarm/v1/silences.js";
 import { VolumePinsService } from "../../src/api/generated/tswarm/v1/volume_pins.js";
 import { NodeVolume, VolumeAccessService } from "../../src/api/generated/tswarm/v1/volumes.js";
+import { OWN_LEVEL, releaseOfLevel } from "../../src/model/nodes/levels.js";
 import { failureStatus, StatusError } from "../../src/rpc/status-error.js";
 import { selfSignedCertificate } from "../../src/security/pki/self-signed.js";
 import { serverCredentials } from "../../src/security/transport.js";
@@ -108,6 +110,7 @@ export class Peer {
       SilencesService,
       ProjectVariablesService,
       RestoresService,
+      LevelsService,
       SchedulesService,
     ];
     for (const service of services) {
@@ -155,6 +158,7 @@ export class Peer {
   }
 
   readonly #answers: Readonly<Record<string, Handler>> = {
+    getLevel: () => ({ level: OWN_LEVEL, release: releaseOfLevel(OWN_LEVEL) }),
     listNodes: (request: Filtered) => ({
       nodes: this.nodes.filter((node) => fits(request, node.id, node.description?.hostname ?? "")),
     }),
