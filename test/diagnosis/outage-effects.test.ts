@@ -24,11 +24,13 @@ const evicted = (of: typeof WEB) => [
   task(of, { on: "h2", desired: TaskState.SHUTDOWN, state: TaskState.ORPHANED, created: 99 }),
   pending(of, "no suitable node"),
 ];
-const image = (problem: string) => ({
-  images: [
-    ClusterImage.fromPartial({ problem, services: ["web"], wantedCopies: 2, isLost: problem.startsWith("no copy") }),
-  ],
-});
+const image = (problem: string) => {
+  const ids = problem.includes("node h1") ? [DEAD.id, H1.id] : [DEAD.id];
+  const isLost = problem.startsWith("no copy");
+  return {
+    images: [ClusterImage.fromPartial({ problem, problemNodes: { ids }, services: ["web"], wantedCopies: 2, isLost })],
+  };
+};
 const backup = (error: string) => ({
   backups: BackupOverview.fromPartial({
     statuses: [{ volume: "data", target: "s3", run: { phase: Phase.FAILED, error } }],
