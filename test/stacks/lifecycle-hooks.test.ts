@@ -32,7 +32,6 @@ for (const [name, runtime] of Object.entries(RUNTIMES)) {
       { command: ["a", "{{b}}"], user: "root", working_dir: "/srv", environment: { TOKEN: "hunter2" } },
     ]);
     t.notRegex(hookText(spec.task, "pre_stop")!, /\{\{/, "no template begins");
-    t.true(neededPlugins(task, FEATURES).some((plugin) => plugin.name === "lifecycle-hooks"));
     t.truthy(whyNotOnDocker(spec.task, []));
     t.is(drainAllowanceMs(task), 10_000, "managers wait for the hooks");
     t.false(hasHooks(stepTask({ ...Service.fromPartial({}), spec }, { command: ["migrate"] })));

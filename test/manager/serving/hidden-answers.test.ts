@@ -14,6 +14,7 @@ import { DeploymentsService } from "../../../src/api/generated/tswarm/v1/deploym
 import { FailureLogsService } from "../../../src/api/generated/tswarm/v1/failure_logs.js";
 import { HistoryService } from "../../../src/api/generated/tswarm/v1/history.js";
 import { IngressService, IngressSettings } from "../../../src/api/generated/tswarm/v1/ingress.js";
+import { LevelsService } from "../../../src/api/generated/tswarm/v1/levels.js";
 import { PlannerService } from "../../../src/api/generated/tswarm/v1/planner.js";
 import { ProjectVariablesService } from "../../../src/api/generated/tswarm/v1/project_variables.js";
 import { RecoveriesService } from "../../../src/api/generated/tswarm/v1/recovery.js";
@@ -44,6 +45,7 @@ const METHODS: readonly Method[] = [
   LogsService,
   ClusterImagesService,
   DeploymentsService,
+  LevelsService,
   FailureLogsService,
   HistoryService,
   IngressService,
