@@ -93,9 +93,9 @@ test("TLS on a unix socket, with h2 in ALPN as other clients expect", async (t) 
 
 test("credentials for local sockets do not load the public root certificates", (t) => {
   const addressOf = (path: string) => JSON.stringify(new URL(`../../src/security/${path}.js`, import.meta.url).href);
-  const script = `const { serverCredentials, trustingCredentials } = await import(${addressOf("transport")});
+  const script = `const { serverCredentials, skipVerifyCredentials } = await import(${addressOf("transport")});
 const { selfSignedCertificate } = await import(${addressOf("pki/self-signed")});
-trustingCredentials();
+skipVerifyCredentials();
 serverCredentials(selfSignedCertificate({ commonName: "here", dnsNames: ["here"] }, Date.now()));`;
   // gRPC would throw if it tried to load its default roots from this path.
   const env = { ...process.env, GRPC_DEFAULT_SSL_ROOTS_FILE_PATH: "/nonexistent" };
