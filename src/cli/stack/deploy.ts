@@ -136,7 +136,10 @@ export async function deployLoaded(
     await warnOfDeployment(given, connection, plan);
     printWarnings(given.terminal, await renamedStackWarnings(connection, plan, live));
     if (isImagesOnly) await refuseHeldImages(connection, plan);
-    if (raisesLevel) await raiseLevel(connection);
+    if (raisesLevel && !display.hasBegun) {
+      await raiseLevel(connection);
+      display.tell("the cluster's upgrade is now final; from here on, the way back is a recovery from backups");
+    }
     if (!display.hasBegun) await beforeChanges?.(plan);
     else await afterNewPlan?.();
     const endOtherHolds = isImagesOnly ? undefined : await settleHolds(connection, plan, display);

@@ -40,7 +40,7 @@ const NOTHING_TO_DO: Progress = {
 };
 
 export function assess(view: ServiceView): Progress {
-  const { service, tasks, upToDate, readyNodes, downNodes } = view;
+  const { service, tasks, upToDate, readyNodes, downNodes, outdatedNodes } = view;
   if (isScheduled(service)) return { ...NOTHING_TO_DO, schedule: idleText(service) };
   if (isStoppedByUser(service.spec)) {
     const stopping = stoppingTasks(view);
@@ -53,7 +53,12 @@ export function assess(view: ServiceView): Progress {
   if (service.spec !== undefined && isJob(service.spec)) return assessJob(view);
   // A global service cannot have a task on a node that is down or was removed.
   const isPossible = ({ slot, nodeId }: Task) => slot > 0 || nodeId === "" || readyNodes.has(nodeId);
-  const counted = tasks.filter((task) => isPossible(task) && !(isRunning(task) && downNodes?.has(task.nodeId)));
+  const possible = tasks.filter((task) => isPossible(task) && !(isRunning(task) && downNodes?.has(task.nodeId)));
+  // An outdated node cannot replace its task of a global service, which may have changed while the node was down.
+  const isLeftBehind = (task: Task): boolean =>
+    task.slot === 0 && outdatedNodes?.has(task.nodeId) === true && !upToDate.has(task.id);
+  const leftBehind = possible.find((task) => isLeftBehind(task) && isWanted(task));
+  const counted = possible.filter((task) => !isLeftBehind(task));
   const silenceOf = (task: Task) => silentRouteText(task, serviceRouting(service.spec)?.target);
   const awaitsRoute = waitsForRoute(service);
   const busy = isUpdating(service);
@@ -87,6 +92,8 @@ export function assess(view: ServiceView): Progress {
   const warnings = [
     warning && `service ${serviceName(service)} has a task ${warning}`,
     checkWarning(service, current),
+    leftBehind &&
+      `warning: service ${serviceName(service)} keeps its earlier version on node ${outdatedNodes?.get(leftBehind.nodeId)}, which gets no new tasks until it is upgraded; run "tsctl upgrade"`,
     surplus > 0 && `warning: ${surplusText(serviceName(service), slots.length - surplus, slots.length)}`,
   ].filter(Boolean);
   return {

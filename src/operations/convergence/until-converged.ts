@@ -18,7 +18,7 @@ import { progressOf } from "./assess-completed.js";
 import { FailedAttempts } from "./failed-attempts.js";
 import { RouteCheckWait } from "./route-check-wait.js";
 import { StopWait } from "./stop-wait.js";
-import { isStopping, type Progress, type ServiceView } from "./view.js";
+import { isStopping, outdatedNames, type Progress, type ServiceView } from "./view.js";
 
 /** The service to wait for. */
 export interface AwaitedService {
@@ -122,6 +122,7 @@ async function view(
   const upToDate = new Set(current.filter(({ serviceId }) => serviceId === awaited.id).map(({ id }) => id));
   const readyNodes = new Set<string>();
   const downNodes = new Set<string>();
+  let outdatedNodes: ServiceView["outdatedNodes"];
   // Such a service keeps its task on a node that is down.
   const mayStrand =
     namesVolumes(service.spec?.task, service.spec?.annotations) || atMostOneSetting(service.spec) === true;
@@ -133,7 +134,9 @@ async function view(
     tasks.some(isStopping) ||
     tasks.some(({ nodeId }) => nodeId !== "" && !nodeNames.has(nodeId))
   ) {
-    for (const node of await listNodes(connection)) {
+    const nodes = await listNodes(connection);
+    outdatedNodes = outdatedNames(nodes);
+    for (const node of nodes) {
       nodeNames.set(node.id, nodeName(node) || node.id);
       if (node.status?.state === NodeState.READY) readyNodes.add(node.id);
       if (node.status?.state === NodeState.DOWN) downNodes.add(node.id);
@@ -141,5 +144,13 @@ async function view(
     // A node that was removed from the cluster is shown by its id from now on, so that it is not requested again.
     for (const { nodeId } of tasks) if (!nodeNames.has(nodeId)) nodeNames.set(nodeId, nodeId);
   }
-  return { service, tasks, upToDate, readyNodes, downNodes, rollbackWanted: awaited.rollbackWanted ?? false };
+  return {
+    service,
+    tasks,
+    upToDate,
+    readyNodes,
+    downNodes,
+    outdatedNodes,
+    rollbackWanted: awaited.rollbackWanted ?? false,
+  };
 }

@@ -1,6 +1,8 @@
 /** The types that describe a service and its progress while a client waits for it to converge. */
-import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { nodeNameOrId } from "../../model/nodes/node-name.js";
+import { isOutdated } from "../../model/nodes/node-state.js";
 import { taskRefusal } from "../../model/status/task-report.js";
 import { whyHeldBack } from "../volumes/waiting-task.js";
 
@@ -76,6 +78,8 @@ export interface ServiceView {
   readonly readyNodes: ReadonlySet<string>;
   /** The ids of the nodes that are down. A task there keeps its last state while it may not be replaced, and does not count as running. */
   readonly downNodes?: ReadonlySet<string>;
+  /** The names of the nodes that get no new tasks until they are upgraded, by their ids. */
+  readonly outdatedNodes?: ReadonlyMap<string, string>;
   /** Whether the requested change is itself a rollback. */
   readonly rollbackWanted: boolean;
 }
@@ -92,4 +96,8 @@ export function isStopping({ desiredState, status }: Task): boolean {
 /** Returns the key of a task's slot: its number, or in a global service the node. */
 export function slotKey({ slot, nodeId }: Task): string {
   return slot > 0 ? String(slot) : nodeId;
+}
+
+export function outdatedNames(nodes: readonly Node[]): ReadonlyMap<string, string> {
+  return new Map(nodes.filter(isOutdated).map((node) => [node.id, nodeNameOrId(node)]));
 }

@@ -4,7 +4,7 @@ import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmk
 import { projectRunOf } from "../../model/labels/task-label.js";
 import { hasEnded, isWanted } from "../../model/task-states.js";
 import type { Connection } from "../../operations/connection.js";
-import type { ServiceView } from "../../operations/convergence/view.js";
+import { outdatedNames, type ServiceView } from "../../operations/convergence/view.js";
 import { listNodes, listServices, listTasks } from "../../operations/objects.js";
 import { STACK_LABEL } from "../stack.js";
 
@@ -28,6 +28,7 @@ export async function readStackView(connection: Connection, stack: string): Prom
     new Set(nodes.filter(({ status }) => status?.state === state).map(({ id }) => id));
   const readyNodes = inState(NodeState.READY);
   const downNodes = inState(NodeState.DOWN);
+  const outdatedNodes = outdatedNames(nodes);
   const known = new Set(services.map(({ id }) => id));
   const isOrphan = (task: Task): boolean => !known.has(task.serviceId) && !isWantedRun(task);
   const byService = Map.groupBy(tasks, ({ serviceId }) => serviceId);
@@ -37,6 +38,7 @@ export async function readStackView(connection: Connection, stack: string): Prom
     upToDate,
     readyNodes,
     downNodes,
+    outdatedNodes,
     rollbackWanted: false,
   });
   return {

@@ -37,6 +37,10 @@ const PLANS: Readonly<Record<string, PlanCase>> = {
     before: (world) => world.setNode("a", "paused"),
     refusal: /^node a is paused, so stopped tasks would not start again/,
   },
+  "is refused on an outdated holder, whose task would stay stopped": {
+    before: (world) => world.setNode("a", "outdated"),
+    refusal: /^node a gets no new tasks until it is upgraded, so stopped tasks would not start again/,
+  },
   "leaves a holder that is down, with consent": {
     before: (world) => world.setNode("a", "down"),
     node: "b",

@@ -199,6 +199,7 @@ test("a running job is waited for, up to an hour, and never stopped", async (t) 
 const REFUSALS: readonly (readonly [string, (world: BackupWorld) => Promise<unknown>, RegExp])[] = [
   ["a node that is down", (world) => world.volumes.setNode("b", "down"), /^node b is down$/],
   ["a node that was removed", (world) => world.volumes.removeNode("b"), /^node b was removed$/],
+  ["an outdated node", (world) => world.volumes.setNode("b", "outdated"), /would not start again; run "tsctl upgrade"/],
   ["a paused node", (world) => world.volumes.setNode("b", "paused"), /would not start again/],
   [
     "a global user",

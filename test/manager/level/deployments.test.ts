@@ -47,7 +47,7 @@ test("deployments wait for the last upgrade while repairs work, and the first on
   t.is(levelIn(cluster), FIRST_LEVEL, "a refused deployment leaves the way back open");
   t.deepEqual((await cluster.call(DowngradesService.check, {})).settings, []);
 
-  await run(deploy(web(3)));
+  t.regex((await run(deploy(web(3)))).stderr, /upgrade is now final/);
   t.is(levelIn(cluster), OWN_LEVEL);
   t.is((await cluster.call(DowngradesService.check, {})).settings.length, 1);
   const { stdout } = await run("events --since 2020-01-01 --until 0s --filter type=cluster");

@@ -1,7 +1,10 @@
 /** Tests what a real manager does with nodes of earlier releases, and with a level that it does not know. */
 import { status } from "@grpc/grpc-js";
 import test from "ava";
-import { NodeRole } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import {
+  UpdateConfig_FailureAction as FailureAction,
+  NodeRole,
+} from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { checkJoiningManager, writeLevelRecord } from "../../../src/manager/cluster-level.js";
 import { FIRST_LEVEL, OWN_LEVEL } from "../../../src/model/nodes/levels.js";
 import { oneLine } from "../../../src/model/text/message-parts.js";
@@ -25,7 +28,9 @@ test("a worker that returns with the previous release keeps its tasks, and gets 
   const kept = (await cluster.untilRunning(monitor.id, 2)).find((task) => task.nodeId === nodeId(2))!;
 
   const worker = await startWorker(cluster, "previous");
-  await cluster.updateService(monitor.id, (spec) => ({ ...spec, task: { ...spec.task!, forceUpdate: 1 } }));
+  const restart = cluster.updateService(monitor.id, (spec) => ({ ...spec, task: { ...spec.task!, forceUpdate: 1 } }));
+  await refusedAs(t, restart, status.FAILED_PRECONDITION, /^service monitor cannot be updated on node host2, /);
+  t.is((await tsctl(cluster, "service update --verify 0s --label-add team=a monitor")).status, 0);
   const web = await cluster.createService(processService("web", 4));
   const logger = await cluster.createService(processService("logger", 0, GLOBAL));
   await cluster.untilRunning(web.id, 4);
@@ -45,6 +50,21 @@ test("a worker that returns with the previous release keeps its tasks, and gets 
   await startWorker(cluster, "own");
   await cluster.untilRunning(logger.id, 2);
   t.notRegex((await tsctl(cluster, "why host2")).text, /upgrade/);
+});
+
+test("a rollback of a global service does not wait for an outdated node, and names it", async (t) => {
+  const cluster = await TestCluster.start(t, 1);
+  await startWorker(cluster, "own");
+  const unwatched = { failureAction: FailureAction.CONTINUE };
+  const { id } = await cluster.createService(
+    processService("monitor", 0, { ...GLOBAL, update: unwatched, rollback: unwatched }),
+  );
+  await cluster.untilRunning(id, 2);
+  t.is((await tsctl(cluster, "service update --verify 0s --env-add A=1 monitor")).status, 0);
+  await startWorker(cluster, "previous");
+  const rollback = await tsctl(cluster, "service rollback --verify 0s monitor");
+  t.is(rollback.status, 0, rollback.text);
+  t.regex(rollback.text, /monitor keeps its earlier version on node host2, .* "?tsctl upgrade/is);
 });
 
 test("below the level, a worker of the previous release gets tasks", async (t) => {

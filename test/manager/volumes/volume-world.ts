@@ -13,6 +13,7 @@ import {
   NodeStatus_State as NodeState,
   TaskState,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { NodeStatusReport } from "../../../src/api/generated/tswarm/v1/node_report.js";
 import type { VolumePin } from "../../../src/api/generated/tswarm/v1/volume_pins.js";
 import {
   type TransferStepRequest,
@@ -206,7 +207,7 @@ export class VolumeWorld {
     return this.store.view((read) => read.find("service", "name", name))[0]?.id ?? "";
   }
 
-  async setNode(id: string, how: "up" | "down" | "drained" | "paused"): Promise<void> {
+  async setNode(id: string, how: "up" | "down" | "drained" | "paused" | "outdated"): Promise<void> {
     if (how === "down") this.silent.add(id);
     else this.silent.delete(id);
     const availability =
@@ -214,7 +215,11 @@ export class VolumeWorld {
     await this.changeNode(id, (node) => ({
       ...node,
       spec: { ...node.spec!, availability },
-      status: { ...node.status!, state: how === "down" ? NodeState.DOWN : NodeState.READY },
+      status: {
+        ...node.status!,
+        state: how === "down" ? NodeState.DOWN : NodeState.READY,
+        ...(how === "outdated" && { report: NodeStatusReport.fromPartial({ isOutdated: true }) }),
+      },
     }));
   }
 

@@ -8,10 +8,13 @@ import type { StoreReader } from "../../../../store/tables.js";
 import type { Transaction } from "../../../../store/transaction.js";
 import { unaryService } from "../../../calls/unary-service.js";
 import { LEVELS, levelOf, mayRise, readLevelRecord, writeOwnLevel } from "../../../cluster-level.js";
+import { WRITTEN } from "../../../control/hooks.js";
 import type { Feature, RecordChange } from "../../../feature.js";
 import { LevelTimer } from "./level-timer.js";
+import { checkOutdatedTasks } from "./outdated-tasks.js";
 
 export const LEVEL: Feature = {
+  admission: [{ paths: WRITTEN, verify: checkOutdatedTasks }],
   leader({ store }) {
     const timer = new LevelTimer(store);
     return { adopt: () => timer.adopt(), reconcilers: [timer] };

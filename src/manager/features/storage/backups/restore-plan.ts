@@ -150,7 +150,11 @@ export function whyNoSwitch(
   node: Node,
   copyNodeIds: readonly string[],
 ): string | undefined {
-  if (node.spec?.availability === Availability.PAUSE && liveUsers(read, node.id, [volume]).some(isWanted)) {
+  const stopsTasks = liveUsers(read, node.id, [volume]).some(isWanted);
+  if (stopsTasks && isOutdated(node)) {
+    return `node ${hostnameOf(node)} gets no new tasks until it is upgraded, so stopped tasks would not start again; run "tsctl upgrade", or choose another node with --to`;
+  }
+  if (stopsTasks && node.spec?.availability === Availability.PAUSE) {
     return (
       `node ${hostnameOf(node)} is paused, so stopped tasks would not start again; ` +
       "make the node active, or choose another node with --to"
@@ -222,7 +226,7 @@ function chooseNode(order: RestoreOrder, { fromNodeId, slots, neighbours }: Node
     if (isDockerNode(node.description)) return "runs Docker";
     // Skip the trial placement on the current node: the running tasks would count against their own replacements.
     if (node.id === fromNodeId && survey.found.has(node.id)) return undefined;
-    if (!acceptsTasks(node)) return isOutdated(node) ? "needs an upgrade" : "is drained or paused";
+    if (!acceptsTasks(node)) return isOutdated(node) ? 'needs "tsctl upgrade" first' : "is drained or paused";
     const isHolder = node.id === (loading.length > 0 ? PINS.get(read, source)?.nodeId : fromNodeId);
     const refused = isHolder ? -1 : tasks.findIndex((task) => !placement.on(task, entry));
     if (refused < 0) return undefined;

@@ -1,6 +1,5 @@
 /** Decides what one run of a backup does next, and which phase follows a step. It only reads the store. */
 import type { Task } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
-import { NodeSpec_Availability as Availability } from "../../../../api/generated/docker/swarmkit/v1/specs.js";
 import { TaskState } from "../../../../api/generated/docker/swarmkit/v1/types.js";
 import { type BackupRun, BackupRun_Phase as Phase } from "../../../../api/generated/tswarm/v1/backups.js";
 import { Consistency, type Damage, type ResticStepResponse } from "../../../../api/generated/tswarm/v1/restic.js";
@@ -9,6 +8,7 @@ import { damageText } from "../../../../model/backups/health.js";
 import { BACKUP_LABEL } from "../../../../model/backups/labels.js";
 import { hasBudget } from "../../../../model/budgets/budget-labels.js";
 import { taskName } from "../../../../model/labels/task-label.js";
+import { isActive, isOutdated } from "../../../../model/nodes/node-state.js";
 import { wasKilled } from "../../../../model/task-states.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import { nodeNameOf } from "../../../calls/names.js";
@@ -143,15 +143,19 @@ export function whyNoStop(run: BackupRun, read: StoreReader): string | undefined
     );
   }
   if (!users.some(isWanted) || !isSetAside(run, read)) return undefined;
+  if (isOutdated(read.get("node", run.nodeId))) {
+    return `node ${run.nodeName} gets no new tasks until it is upgraded, so stopped tasks would not start again; run "tsctl upgrade", or ${otherwise}`;
+  }
   return (
     `node ${run.nodeName} is paused or drained, so stopped tasks would not start again; ` +
     `make the node active, or ${otherwise}`
   );
 }
 
-/** Whether the run's node is paused or drained. */
+/** Whether the run's node is paused, drained or outdated. */
 export function isSetAside({ nodeId }: BackupRun, read: StoreReader): boolean {
-  return read.get("node", nodeId)?.spec?.availability !== Availability.ACTIVE;
+  const node = read.get("node", nodeId);
+  return !node || !isActive(node);
 }
 
 /** Creates only new repositories. One that has vanished is probably on an unmounted share, so the operator must ask. */

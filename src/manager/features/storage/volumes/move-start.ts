@@ -243,7 +243,7 @@ function chooseTarget(request: MoveRequest, from: Node, group: VolumeGroup, read
 
 function targetProblem(node: Node, { names }: VolumeGroup, survey: Survey): string | undefined {
   if (node.status?.state !== NodeState.READY) return "is not ready";
-  if (!acceptsTasks(node)) return isOutdated(node) ? "needs an upgrade" : "is drained or paused";
+  if (!acceptsTasks(node)) return isOutdated(node) ? 'needs "tsctl upgrade" first' : "is drained or paused";
   if (isDockerNode(node.description)) return "runs Docker";
   const taken = names.find((name) => survey(name).found.has(node.id));
   if (taken === undefined) return undefined;
