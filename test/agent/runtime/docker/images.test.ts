@@ -210,9 +210,9 @@ async function pullBehindAnother(t: ExecutionContext): Promise<string> {
   await stalled;
   const leave = () => over.abort(new Error("not wanted any more"));
   const told: string[] = [];
-  const behind = store.ensure({ image, auth: "", policy: "missing" }, never, (text) => {
-    told.push(text);
-    if (!text.endsWith("queued behind other pulls")) return;
+  const behind = store.ensure({ image, auth: "", policy: "missing" }, never, (activity, amount) => {
+    told.push(amount ?? activity);
+    if (amount !== "queued behind other pulls") return;
     clock.advance(61_000);
     leave();
   });
