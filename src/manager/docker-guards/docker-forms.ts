@@ -6,6 +6,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { isDockerManager } from "../../model/nodes/node-role.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
@@ -14,7 +15,7 @@ import type { Reconciler } from "../loop/control-loop.js";
 import { DirtyCheck } from "../orchestrator/dirty.js";
 import { isJob, specOf } from "../orchestrator/new-task.js";
 import type { TaskHooks } from "../orchestrator/task-hooks.js";
-import { dockerManagers, isDockerManager } from "./docker-managers.js";
+import { dockerManagers } from "./docker-managers.js";
 
 export class DockerForms implements Reconciler {
   readonly name = "forms for Docker";

@@ -2,23 +2,14 @@
 
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { NetworkSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { networkLimits } from "../../model/docker/docker-limits.js";
-import { isDockerNode, isTswarmAgent } from "../../model/labels/node-labels.js";
+import { isTswarmAgent } from "../../model/labels/node-labels.js";
 import { hostnamesText } from "../../model/network/load-balancing.js";
+import { isDockerManager, isOrBecomesManager } from "../../model/nodes/node-role.js";
 import { failedPrecondition } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import { hostnameOf } from "../calls/names.js";
 import { isDrained } from "../task-rules/task-life.js";
-
-/** Whether a node is Docker's and is a manager, or is about to be one. */
-export function isDockerManager(node: Node): boolean {
-  return mayLead(node) && isDockerNode(node.description);
-}
-
-function mayLead({ role, spec }: Node): boolean {
-  return role === NodeRole.MANAGER || spec?.desiredRole === NodeRole.MANAGER;
-}
 
 export function dockerManagers(read: StoreReader): readonly Node[] {
   return read.all("node").filter(isDockerManager);
@@ -39,7 +30,7 @@ function foreignManagers(read: StoreReader, selfId: string): readonly Node[] {
   const isIdentity = (node: Node): boolean => isDrained(node) && !node.description && !node.managerStatus;
   const isUnknown = (node: Node): boolean =>
     node.id !== selfId && !isIdentity(node) && !isTswarmAgent(node.description);
-  return read.all("node").filter((node) => isDockerManager(node) || (mayLead(node) && isUnknown(node)));
+  return read.all("node").filter((node) => isDockerManager(node) || (isOrBecomesManager(node) && isUnknown(node)));
 }
 
 /** Returns whether every manager that may come to lead is known to run tswarm. @param selfId this manager's node */

@@ -1,8 +1,8 @@
 import type { Cluster, Network, Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { isDockerManager } from "../../model/nodes/node-role.js";
 import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
-import { isDockerManager } from "../docker-guards/docker-managers.js";
 import {
   areSidecarsAway,
   lastMemberChangeMs,

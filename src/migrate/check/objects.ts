@@ -21,12 +21,12 @@ import { checkNodeLocalUse } from "../../manager/control/validation/network-use.
 import { checkServiceSpec } from "../../manager/control/validation/service-spec.js";
 import { checkNamedTemplates, checkServiceTemplates } from "../../manager/control/validation/templates.js";
 import { problemsOf } from "../../manager/control/validation/without-effect.js";
-import { isDockerManager } from "../../manager/docker-guards/docker-managers.js";
 import { FEATURES } from "../../manager/features.js";
 import { networkLimits } from "../../model/docker/docker-limits.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import { DEFAULT_DATA_PATH_PORT } from "../../model/network/data-path.js";
 import { predefinedNetwork } from "../../model/network/node-local-networks.js";
+import { isDockerManager } from "../../model/nodes/node-role.js";
 import { serviceNetworks } from "../../model/service-spec.js";
 import { IGNORED_BY_DOCKER } from "../../model/stacks/ignored-by-docker.js";
 import { settingsWithoutEffect } from "../../model/without-effect.js";

@@ -4,10 +4,10 @@
  */
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { NodeDescription } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { isDockerNode, isTswarmAgent, LEVEL_LABEL } from "../labels/node-labels.js";
+import { isTswarmAgent, LEVEL_LABEL } from "../labels/node-labels.js";
 import { firstFew } from "../text/format.js";
 import { nodeNameOrId } from "./node-name.js";
+import { isDockerManager, isOrBecomesManager } from "./node-role.js";
 import { isDown } from "./node-state.js";
 import { isBeingDowngraded } from "./restarts.js";
 
@@ -70,7 +70,7 @@ export function levelObstacles(nodes: readonly Node[], level: number): LevelObst
     outdated: nodes.filter(
       (node) => isBeingDowngraded(node) || (isCounted(node) && isBelowLevel(node.description, level)),
     ),
-    dockerManagers: nodes.filter((node) => isOrBecomesManager(node) && isDockerNode(node.description)),
+    dockerManagers: nodes.filter(isDockerManager),
   };
 }
 
@@ -84,8 +84,4 @@ export function upgradeFirstText(what: string, outdated: readonly Node[]): strin
 /** Says why a daemon or a manager of this build does not start. @param release the one that the cluster needs */
 export function higherLevelText(release: string): string {
   return `this node's cluster uses settings or data that this version of tswarm does not know; nothing was changed; install the version that the other nodes run, which is ${release} or later`;
-}
-
-function isOrBecomesManager({ role, spec }: Node): boolean {
-  return role === NodeRole.MANAGER || spec?.desiredRole === NodeRole.MANAGER;
 }
