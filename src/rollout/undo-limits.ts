@@ -1,7 +1,7 @@
 /** Decides what the undo of a failed deployment must leave as it is. The module is pure. */
 import type { Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../api/generated/docker/swarmkit/v1/types.js";
-import type { Deployment, DeploymentPlan, UndoTarget } from "../api/generated/tswarm/v1/deployments.js";
+import type { Deployment, DeploymentPlan, PlannedService, UndoTarget } from "../api/generated/tswarm/v1/deployments.js";
 import { ResolveImages } from "../api/generated/tswarm/v1/service_images.js";
 import { parseImage } from "../model/images/image-reference.js";
 import { recordedIds } from "../model/images/service-images.js";
@@ -9,6 +9,7 @@ import { specVersionOf } from "../model/ingress/check-history.js";
 import { checkResults, passes } from "../model/ingress/check-results.js";
 import { createdMs, isRunningWanted, stateOf } from "../model/task-states.js";
 import { mayBeLocked, mayBeMigrating, mayRunSchemaMigration } from "../model/updates/awaited-checks.js";
+import { serverMounts } from "../model/volumes/server-mounts.js";
 import { writesToVolume } from "../model/volumes/writable-mounts.js";
 import { containerOf } from "../model/workload.js";
 import type { ServiceView } from "../operations/convergence/view.js";
@@ -53,7 +54,7 @@ export function keptImages(plan: DeploymentPlan, targets: readonly UndoTarget[],
     const isRenamed = imageText(target) !== imageText(own.service);
     const isNew = was && is ? was !== is : isRenamed || planned?.resolve === ResolveImages.ALWAYS;
     if (!isNew) return [];
-    const isRisky = later.some(hasStarted) && mayHaveConverted(own, old, planned?.isBuilt === true);
+    const isRisky = later.some(hasStarted) && !isOwnCode(planned) && mayHaveConverted(own, old);
     return { name: target.name, image: is ?? imageText(own.service), isRisky };
   });
   return changed
@@ -75,14 +76,25 @@ export function convertingSuccessor(
     )
     .find(
       ({ name, kind, was }) =>
-        kind !== "port" && tasksOf(name).some((task) => hasStarted(task) && imageOf(task) !== was),
+        kind !== "port" &&
+        !isOwnCode(plan.services.find((one) => one.name === name)) &&
+        tasksOf(name).some((task) => hasStarted(task) && imageOf(task) !== was),
     )?.name;
 }
 
-function mayHaveConverted({ service, tasks }: ServiceView, old: readonly Task[], isBuilt: boolean): boolean {
+/**
+ * Whether the project builds a service's image, and that is no database server. A project's earlier code has to cope with
+ * newer data anyway, as after a migration of its database.
+ */
+function isOwnCode(planned: PlannedService | undefined): boolean {
+  const spec = planned?.spec ?? planned?.before?.spec;
+  return planned?.isBuilt === true && serverMounts(spec?.task, undefined).length === 0;
+}
+
+function mayHaveConverted({ service, tasks }: ServiceView, old: readonly Task[]): boolean {
   if (writesToVolume(service.spec)) return true;
   const hasPassingTask = old.some((task) => isRunningWanted(task) && checkResults(task).every(passes));
-  return !isBuilt && (!hasPassingTask || mayBeMigrating(tasks));
+  return !hasPassingTask || mayBeMigrating(tasks);
 }
 
 /** A task that is told to run may start before the undo has reached its node. */

@@ -87,7 +87,7 @@ export function deploymentOf(
       resolve: images?.resolve ?? ResolveImages.WHEN_NEW,
       runsOnce: runsToCompletion(wanted.spec, awaited.has(wanted.name)),
       isResized: changes.some(({ part }) => part === "resources" || part === "mode"),
-      ...(wanted.buildKey && { isBuilt: true }),
+      ...(wanted.buildKey && wanted.source !== "pull" && { isBuilt: true }),
     };
   };
   return { ...DeploymentPlan.fromPartial({ ...settings, stack }), services: services.map(planned), handovers };

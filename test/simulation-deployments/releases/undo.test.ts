@@ -68,11 +68,31 @@ for (const [command, flags] of [
   });
 }
 
-scenario("a new image stays if its service writes to a volume", async (t, shop) => {
-  const file = { ...only({ ...BUILT, volumes: ["uploads:/uploads"] }), volumes: { uploads: {} } };
-  await shop.given(file);
-  shop.build("v2", answering(500));
-  const up = await shop.up(file);
+const withUploads = (web: Service): File => ({
+  ...only({ ...web, volumes: ["uploads:/uploads"] }),
+  volumes: { uploads: {} },
+});
+
+for (const [what, program] of Object.entries({ "answers 500": answering(500), crashes: crashing(100, NEVER) })) {
+  scenario(`a build that ${what} goes back, although its service writes to a volume`, async (t, shop) => {
+    await shop.given(withUploads(BUILT));
+    shop.build("v2", program);
+    const up = await shop.up(withUploads(BUILT));
+    t.like(up, { status: 1, answer: 200, runs: { web: "v1" } });
+    t.notRegex(up.output, WAY_BACK);
+  });
+}
+
+scenario("a build with a volume stays while it may be migrating", async (t, shop) => {
+  await shop.given(withUploads(BUILT));
+  shop.build("v2", answering(503));
+  t.like(await shop.up(withUploads(BUILT)), { status: 1, runs: { web: "v2" }, stopped: "web v1" });
+});
+
+scenario("a pulled image stays if its service writes to a volume", async (t, shop) => {
+  await shop.given(withUploads(pulled("v1")));
+  shop.define("v2", answering(500));
+  const up = await shop.up(withUploads(pulled("v2")));
   t.like(up, { status: 1, runs: { web: "v2" }, started: "web v2" });
   t.regex(up.output, WAY_BACK);
   t.like(await shop.tsctl("stack", "rollback", "-y", "shop"), { status: 0, answer: 200, runs: { web: "v1" } });
@@ -116,15 +136,20 @@ scenario("a pulled image goes back while an old task passes", async (t, shop) =>
   t.like(await shop.up(only({ ...pulled("v2"), ...START_FIRST })), { status: 1, failedVisits: 0, runs: { web: "v1" } });
 });
 
-scenario("a build stays in all services if one of them writes to a volume", async (t, shop) => {
-  const file = {
-    services: { web: routed({ ...BUILT, container_name: "web" }), api: { ...BUILT, volumes: ["data:/data"] } },
-    volumes: { data: {} },
-  };
-  await shop.given(file);
-  shop.build("v2", answering(500));
-  t.like(await shop.up(file), { status: 1, runs: { web: "v2", api: "v2" } });
-});
+for (const [what, target, version] of [
+  ["goes back in all services, although one of them writes to a volume", "/data", "v1"],
+  ["stays in all services if one of them is a database server", "/var/lib/postgresql/data", "v2"],
+] as const) {
+  scenario(`a build ${what}`, async (t, shop) => {
+    const file = {
+      services: { web: routed({ ...BUILT, container_name: "web" }), api: { ...BUILT, volumes: [`data:${target}`] } },
+      volumes: { data: {} },
+    };
+    await shop.given(file);
+    shop.build("v2", answering(500));
+    t.like(await shop.up(file), { status: 1, runs: { web: version, api: version } });
+  });
+}
 
 for (const [command, flags] of [
   ["up", []],
