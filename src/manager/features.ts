@@ -29,7 +29,6 @@ import { COMPOSE_MEANING } from "./features/stacks/compose-meaning/feature.js";
 import { STACK_DEPLOYMENTS } from "./features/stacks/deployments/feature.js";
 import { KEPT_HOSTNAMES } from "./features/stacks/hostnames/feature.js";
 import { MIGRATION_HOLDS } from "./features/stacks/migration-holds/feature.js";
-import { PROJECT_DEFAULTS } from "./features/stacks/project-defaults/feature.js";
 import { PROJECT_FILES } from "./features/stacks/project-files/feature.js";
 import { REPLACED_VALUES } from "./features/stacks/replaced-values/feature.js";
 import { SERVICE_PREPARATION } from "./features/stacks/service-preparation/feature.js";
@@ -85,7 +84,6 @@ export const FEATURES: Features = combineFeatures([
   SERVICE_PREPARATION,
   STACK_DEPLOYMENTS,
   COMPOSE_MEANING,
-  PROJECT_DEFAULTS,
   KEPT_HOSTNAMES,
   REPLACED_VALUES,
   SOCKETS,

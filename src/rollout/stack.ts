@@ -5,7 +5,6 @@ import type { Platform } from "../api/generated/docker/swarmkit/v1/types.js";
 import type { HookKey } from "../model/hooks/lifecycle-hooks.js";
 import { STACK_IMAGE_LABEL } from "../model/labels/stack-labels.js";
 import type { Meaning } from "../model/stacks/compose-meaning.js";
-import type { ProjectDefaults } from "../model/stacks/project-defaults.js";
 
 export { STACK_LABEL } from "../model/labels/stack-labels.js";
 /** The label with the image of a service as the file has it, before its digest was looked up. */
@@ -62,9 +61,10 @@ export interface AbsentSecret {
 }
 
 export interface ProjectOptions {
-  readonly defaults?: ProjectDefaults | undefined;
   /** Whether a failed release is undone. */
-  readonly rollsBack?: boolean | undefined;
+  readonly rollsBack: boolean;
+  /** A warning that --strict does not count, since the file was right when it was written. */
+  readonly remark?: string | undefined;
 }
 
 export interface PayloadSource {

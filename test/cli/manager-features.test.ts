@@ -61,7 +61,6 @@ const SAMPLES: Readonly<Record<string, ServiceSpec>> = {
   "allow-list-labels": labelled({ "tswarm.allow-to": "none" }),
   "allow-list-names": labelled({ "tswarm.allow-to": "api.example:443" }),
   "route-fallbacks": labelled({ ...ROUTE, "tswarm.http.fallback": "sorry" }),
-  "project-defaults": labelled({ "tswarm.stack.defaults": "0.7" }),
 };
 
 function passForDocker({ manager }: TestCluster): Promise<void> {

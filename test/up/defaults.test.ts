@@ -1,13 +1,10 @@
-/** Tests which services of a new project overlap, which wait for each other, and how its defaults are found. */
+/** Tests which services of a project overlap, which wait for each other, and when its file switches the undo off. */
 import test from "ava";
-import { Config, Node, Service, Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { Node, Service, Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { UpdateConfig_UpdateOrder as Order, TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
-import { DEFAULTS_LABEL } from "../../src/model/stacks/project-defaults.js";
-import { PATHS_LABEL } from "../../src/model/stacks/project-volumes.js";
 import type { StackPlan } from "../../src/rollout/plan/plan.js";
 import type { Stack } from "../../src/rollout/stack.js";
 import { type OverlapFacts, overlapLine, withOverlaps } from "../../src/stacks/project/defaults/overlap.js";
-import { recordedDefaults } from "../../src/stacks/project/defaults/record.js";
 import { dependenciesOf, possibleWorkers } from "../../src/stacks/project/defaults/shared-code.js";
 import { loadFiles } from "../stacks/load-text.js";
 
@@ -135,39 +132,37 @@ for (const [title, [services, waits, isUpdate]] of Object.entries(WAITS)) {
   });
 }
 
-const configWith = (labels: Record<string, string>): Config =>
-  Config.fromPartial({ spec: { annotations: { labels: { [PATHS_LABEL]: '{"paths":[]}', ...labels } } } });
-const serviceWith = (labels: Record<string, string>): Service =>
-  Service.fromPartial({ spec: { annotations: { labels } } });
+const withAction = (action: string) => ({ web: { image: "a", deploy: { update_config: { failure_action: action } } } });
 
-for (const [title, config, services, expected] of [
-  ["nothing", undefined, [], undefined],
-  ["only a record of pulls", configWith({}), [], undefined],
-  ["services of 0.6.0", undefined, [serviceWith({})], "0.6"],
-  ["the variables that 0.6.0 has left", configWith({ "com.tswarm.project-variables": "A" }), [], "0.6"],
-  ["the paths that 0.6.0 has left", configWith({ [PATHS_LABEL]: '{"paths":[{"name":"./data"}]}' }), [], "0.6"],
+for (const [title, file, rollsBack] of [
   [
-    "a record, and services of an older tsctl",
-    configWith({ "com.tswarm.project-defaults": "0.7" }),
-    [serviceWith({})],
-    "0.7",
+    "an update_config without a failure_action",
+    { services: { web: { image: "a", deploy: { update_config: {} } } } },
+    true,
   ],
-  ["new services whose record was removed", undefined, [serviceWith({ [DEFAULTS_LABEL]: "0.7" })], "0.7"],
+  ["failure_action: rollback", { services: withAction("rollback") }, true],
+  ["failure_action: pause", { services: withAction("pause") }, false],
+  ["failure_action: continue", { services: withAction("continue") }, false],
+  ["x-tswarm-rollback: false", { services: { web: { image: "a" } }, "x-tswarm-rollback": false }, false],
+  ["x-tswarm-rollback: true beside a pause", { services: withAction("pause"), "x-tswarm-rollback": true }, true],
 ] as const) {
-  test(`a project with ${title} has ${expected ? `the defaults of ${expected}` : "never been deployed"}`, (t) => {
-    t.is(recordedDefaults(config, services), expected);
+  test(`${title} leaves the undo ${rollsBack ? "on" : "off"}, under up and stack deploy`, (t) => {
+    for (const isProject of [true, false]) t.like(load(file, isProject), { options: { rollsBack }, warnings: [] });
   });
 }
 
-test("the keys at the top of a file are read, and never ignored in silence", (t) => {
+test("the keys at the top of a file are never ignored in silence", (t) => {
   const services = { web: { image: "a" } };
-  const keys = { "x-tswarm-defaults": 0.7, "x-tswarm-rollback": false };
-  t.like(load({ services, ...keys }), { options: { defaults: "0.7", rollsBack: false }, warnings: [] });
-  t.throws(() => load({ services, "x-tswarm-defaults": "new" }), { message: /0\.6, 0\.7/ });
-  t.regex(load({ services, ...keys }, false).warnings.join(), /x-tswarm-rollback has no effect here/);
+  t.regex(
+    load({ services, "x-tswarm-defaults": 0.6 }).options?.remark ?? "",
+    /x-tswarm-defaults has no effect any more/,
+  );
   t.regex(
     load({ services, "x-tswarm-rolback": false }).warnings.join(),
     /x-tswarm-rolback is unknown and has no effect/,
   );
-  t.regex(load({ services: { web: { image: "a", ...keys } } }).warnings.join(), /move it to the top/);
+  t.regex(
+    load({ services: { web: { image: "a", "x-tswarm-rollback": false } } }).warnings.join(),
+    /move it to the top/,
+  );
 });

@@ -7,7 +7,6 @@ import {
   UpdateStatus_UpdateState as UpdateState,
 } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { DeploymentPlan } from "../../src/api/generated/tswarm/v1/deployments.js";
-import { DEFAULTS_LABEL, NEW_DEFAULTS } from "../../src/model/stacks/project-defaults.js";
 import { startedUpdate } from "../../src/model/status/update-report.js";
 import { AppliedServices } from "../../src/rollout/applied-services.js";
 
@@ -27,9 +26,9 @@ function taskOf(id: string, state: TaskState): Task {
 }
 
 /** @returns what assesses the stack at a time, given the states of the new tasks of "web", the oldest first */
-function rollout({ restartsDatabase = true, isNew = true, hasOwnVolume = false } = {}) {
+function rollout({ restartsDatabase = true, hasOwnVolume = false } = {}) {
   const db = serviceOf("db", true);
-  const written = serviceOf("web", hasOwnVolume, isNew ? { [DEFAULTS_LABEL]: NEW_DEFAULTS } : {});
+  const written = serviceOf("web", hasOwnVolume, {});
   const cause = { kind: "task-failed", taskId: "0" } as const;
   const web = { ...written, updateStatus: startedUpdate(UpdateState.PAUSED, { kind: "paused", cause }, 0) };
   const plan = DeploymentPlan.fromPartial({
@@ -69,8 +68,7 @@ test("a crash loop fails the release", (t) => {
   t.throws(() => at(10, FAILED, FAILED, FAILED), { message: /failed 3 times/ });
 });
 
-test("the first crash fails it without a restart of another service's volume, and without the new defaults", (t) => {
+test("the first crash fails it without a restart of another service's volume", (t) => {
   t.throws(() => rollout({ restartsDatabase: false })(0, FAILED), PAUSED);
   t.throws(() => rollout({ restartsDatabase: false, hasOwnVolume: true })(0, FAILED), PAUSED);
-  t.throws(() => rollout({ isNew: false })(0, FAILED), PAUSED);
 });

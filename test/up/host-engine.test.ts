@@ -65,12 +65,9 @@ test.serial("after a takeover, services stay with their host, and containers can
     t.regex(await shop.up("--dry-run"), /^update network shop_default: it becomes attachable$/m);
     t.regex(await shop.up("--strict"), /network shop_default updated/);
     for (const host of HOSTS.hosts) await callHub(t, cluster, host, "shop_default");
-    shop.write({ services, "x-tswarm-defaults": "0.6" });
-    t.regex(
-      await shop.up("--strict", "--no-build"),
-      /warning: dns .* may leave node host2.*runs on node host2 at present\n$/s,
-    );
-    shop.write({ services, "x-tswarm-defaults": "0.7" });
+    // A service of 0.6.0 has no constraint, and gets it without a new task.
+    const [constraint] = /node\.id ?== ?\w+/.exec(cluster.control(["service", "inspect", "shop_dns"]))!;
+    cluster.control(["service", "update", "--detach", "--constraint-rm", constraint, "shop_dns"]);
     t.regex(await shop.up(), staysOnHost2);
     t.regex(await shop.up("--strict"), /nothing to change/);
     t.is(shop.tasks(), tasks);

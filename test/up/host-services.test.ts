@@ -19,7 +19,6 @@ interface Case {
   readonly before?: object;
   /** The node of each deployed service; with a = before it if a constraint keeps it there. */
   readonly live?: Readonly<Record<string, string>>;
-  readonly isOld?: boolean;
   readonly takeover?: string;
   readonly own?: string;
   readonly dataOn?: string;
@@ -66,7 +65,7 @@ const CASES: Readonly<Record<string, Case>> = {
     own: "a",
     gives: "c c",
   },
-  "a switch to the new defaults moves nothing": {
+  "services without a constraint, as 0.6.0 has left them, stay where they run": {
     services: { dns: HOST, app: CALLER },
     live: { dns: "a", app: "c" },
     own: "b",
@@ -84,18 +83,9 @@ const CASES: Readonly<Record<string, Case>> = {
     gives: "b",
     warns: /^dns uses network_mode: host, and moves from node c to b, since c is drained$/,
   },
-  "an older project gets only a warning": {
-    isOld: true,
-    services: { app: CALLER },
-    live: { app: "c" },
-    gives: "-",
-    warns: /^app uses host-gateway, and may leave node c whenever/,
-  },
-  "data that keeps its service spares that warning": {
-    isOld: true,
-    services: { dns: { ...HOST, ...DATA } },
-    live: { dns: "c" },
-    dataOn: "c",
+  "a service that was scaled over two nodes stays on both": {
+    before: { dns: { ...HOST, deploy: { replicas: 2 } } },
+    live: { dns: "ac" },
     gives: "-",
   },
 };
@@ -121,11 +111,11 @@ for (const [title, given] of Object.entries(CASES)) {
       const { spec } = place?.startsWith("=") ? onNode(one, place.slice(1)) : one;
       return place ? Service.fromPartial({ id: one.name, spec }) : [];
     });
-    const tasks = Object.entries(live).map(([serviceId, place]) =>
-      Task.fromPartial({ serviceId, nodeId: place.at(-1)! }),
+    const tasks = Object.entries(live).flatMap(([serviceId, place]) =>
+      [...place.replace("=", "")].map((nodeId) => Task.fromPartial({ serviceId, nodeId })),
     );
     const copies = new Map(given.dataOn ? [["shop_data", [given.dataOn]]] : []);
-    const wishes = { isNew: !given.isOld, ownNodeId: given.own, takeoverNodeId: given.takeover };
+    const wishes = { ownNodeId: given.own, takeoverNodeId: given.takeover };
     const plan = planHostServices(load(file), { nodes, services, tasks, copies, ...wishes }, "host");
     const ids = plan.stack.services.map(({ spec }) => {
       const constraints = spec.task?.placement?.constraints.filter((one) => one.startsWith("node.id"));

@@ -7,7 +7,7 @@ import { VolumeAccessService } from "../../src/api/generated/tswarm/v1/volumes.j
 import { lossesOf, replacedBy } from "../../src/cli/up/image-volumes.js";
 import { MEANING_OF_UP, whyNotOnDocker } from "../../src/model/docker/docker-limits.js";
 import { ANONYMOUS_DATA_LABEL } from "../../src/model/labels/node-labels.js";
-import { DEFAULTS_LABEL } from "../../src/model/stacks/project-defaults.js";
+import { MEANING_LABEL } from "../../src/model/stacks/compose-meaning.js";
 import type { Connection } from "../../src/operations/connection.js";
 import { ClientError } from "../../src/operations/failure.js";
 import { missingBinds } from "../../src/rollout/checks/node-obstacles.js";
@@ -81,16 +81,16 @@ test("files in an image's volume count as lost only when their task is replaced"
   t.deepEqual(lostBy("db:2"), ["service db would lose its files in /data, a VOLUME of its image"]);
 });
 
-test("files in a disposable VOLUME hold up no command of a new project", (t) => {
+test("files in a disposable VOLUME hold up no command of a project", (t) => {
   const labels = { [ANONYMOUS_DATA_LABEL]: '{"task":["/tmp","/var/log/app","/data"]}' };
-  const lostWith = (defaults: string) => {
-    const live = Service.fromPartial({ id: "db", spec: { annotations: { labels: { [DEFAULTS_LABEL]: defaults } } } });
+  const lostWith = (meaning: string) => {
+    const live = Service.fromPartial({ id: "db", spec: { annotations: { labels: { [MEANING_LABEL]: meaning } } } });
     return lossesOf(
       [{ name: "db", live }],
       [Task.fromPartial({ id: "task", serviceId: "db", nodeId: "node" })],
       [Node.fromPartial({ id: "node", description: { engine: { labels } } })],
     ).join();
   };
-  t.regex(lostWith("0.7"), /its files in \/data,/);
-  t.regex(lostWith("0.6"), /its files in \/tmp, \/var\/log\/app, \/data,/);
+  t.regex(lostWith("compose"), /its files in \/data,/);
+  t.regex(lostWith(""), /its files in \/tmp, \/var\/log\/app, \/data,/);
 });

@@ -64,11 +64,10 @@ async function project(t: ExecutionContext, name: string, top: object = {}) {
   };
 }
 
-const OLD = { "x-tswarm-defaults": "0.6" };
-
 test.serial("after a power cut, why brings the files back, and up keeps them", async (t) => {
-  const { cluster, tsctl, write, up, rows, problem, bringBack } = await project(t, "cut", OLD);
-  write("old:1", { deploy: { placement: { constraints: ["node.hostname==host2"] } } });
+  const { cluster, tsctl, write, up, rows, problem, bringBack } = await project(t, "cut");
+  // A service that its file spreads over the nodes gets no volume for a VOLUME.
+  write("old:1", { deploy: { placement: { constraints: ["node.hostname==host2"], max_replicas_per_node: 2 } } });
   await up();
   await tsctl(`exec db sh -c 'seq 100 >${ROWS}'`);
   const before = await rows();
@@ -108,7 +107,7 @@ test.serial("after a power cut, why brings the files back, and up keeps them", a
   await tsctl("down");
 });
 
-test("in a new project, a VOLUME keeps its files until up -V", async (t) => {
+test("a VOLUME keeps its files until up -V", async (t) => {
   const { tsctl, write, up, rows, problem } = await project(t, "new", { volumes: { high: null } });
   write("new:1", { volumes: ["high:/var/db"] });
   t.regex(

@@ -35,8 +35,8 @@ export class HostServices {
     private readonly takeover: Takeover,
   ) {}
 
-  /** @param stack with its final mounts @param isNew whether the project has the new defaults */
-  readonly place = async (stack: Stack, isNew: boolean): Promise<Stack> => {
+  /** @param stack with its final mounts */
+  async place(stack: Stack): Promise<Stack> {
     if (findHostServices(stack).length === 0) return stack;
     const { connection, invocation, takeover } = this;
     const [deployed, nodes, networks, own] = await Promise.all([
@@ -47,11 +47,11 @@ export class HostServices {
     ]);
     const copies = await findCopies(connection, nodes, pinnedVolumes(stack.services));
     const takeoverNodeId = takeover.plan?.nodeId ?? takeover.stored?.record.nodeId;
-    const facts = { ...deployed, nodes, copies, isNew, takeoverNodeId, ownNodeId: own?.id };
+    const facts = { ...deployed, nodes, copies, takeoverNodeId, ownNodeId: own?.id };
     const plan = planHostServices(stack, facts, networks.find((one) => predefinedNetwork(one) === "host")?.id);
     this.#planned = plan.services;
     return plan.stack;
-  };
+  }
 
   /** @param stack the services that are deployed now */
   warn(stack: Stack): void {

@@ -2,7 +2,6 @@
  * Implements `tsctl up --images-only`, which gives the services, as they run, the images of the files. It needs no
  * secret and no mounted file of the project, and only the rights of a limited certificate.
  */
-import { hasNewDefaults } from "../../model/stacks/project-defaults.js";
 import { isScaledToZero, isStoppedByUser } from "../../model/stacks/user-stop.js";
 import { unlessStatus } from "../../operations/connection.js";
 import { listServices } from "../../operations/objects.js";
@@ -58,8 +57,7 @@ export async function upImagesOnly(run: DeploymentCommand, project: ComposeProje
     printWarnings(given.terminal, [
       `--images-only does not start services that are stopped or scaled to 0: ${shortList(idle)}`,
     ]);
-  const isNew = services.some(({ spec }) => hasNewDefaults(spec));
-  const sources = await withPullOrBuild(invocation, connection, named, services, isNew);
+  const sources = await withPullOrBuild(invocation, connection, named, services);
   const { stack, remember } = await withPulls(invocation, connection, sources.stack, services, undefined);
   const lost = flags.isSet("--accept-defaults") ? [] : lostTexts(lostInImages(request, stack, services));
   const obstacles = [...(stack.obstacles ?? []), ...lost];
@@ -69,7 +67,7 @@ export async function upImagesOnly(run: DeploymentCommand, project: ComposeProje
   sources.show();
   showSourcesOfImages(given, stored);
   if (flags.isSet("--dry-run")) return dryRun(run, connection, stack);
-  const release = await planRelease(noted, connection, stack, isNew);
+  const release = await planRelease(noted, connection, stack);
   const status = await deployLoaded(release.command, connection, stack, {
     adjust: release.adjust,
     builds: stack.services.some(({ build }) => build),

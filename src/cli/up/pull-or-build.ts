@@ -1,9 +1,8 @@
-/** The stage of `tsctl up` that chooses between `image` and `build` in a new project. It changes nothing. */
+/** The stage of `tsctl up` that chooses between `image` and `build`. It changes nothing. */
 
 import { statSync } from "node:fs";
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { attempt } from "../../async/attempt.js";
-import { hasNewDefaults } from "../../model/stacks/project-defaults.js";
 import { isTakeoverTag } from "../../model/stacks/takeover-tag.js";
 import type { Connection } from "../../operations/connection.js";
 import { dockerPlatform } from "../../operations/image/node-platforms.js";
@@ -31,8 +30,7 @@ import { readPull } from "./pull-policy.js";
 import type { Takeover } from "./takeover.js";
 
 /** Lists the images that have a build, and that a plain `up` does not build. */
-export function imagesThatUpPulls({ request, live }: ImageProject): readonly string[] {
-  if (!live.some(({ spec }) => hasNewDefaults(spec))) return [];
+export function imagesThatUpPulls({ request }: ImageProject): readonly string[] {
   // `pull` works although a build has a mistake.
   const stack = attempt(() => loadStack({ ...request, readsBuilds: true }), StackFileError);
   if (!stack) return [];
@@ -66,20 +64,19 @@ export interface ImageSources {
   show(): void;
 }
 
-/** @param isNew whether the project has the new defaults @throws ClientError */
+/** @throws ClientError */
 export async function withPullOrBuild(
   invocation: Invocation,
   connection: Connection,
   stack: Stack,
   live: readonly Service[],
-  isNew: boolean,
   takeover?: Takeover,
 ): Promise<ImageSources> {
   const { terminal } = invocation;
   const flags = new FlagReader(invocation.flags);
   const pull = readPull(flags);
   const forcesBuild = flags.isSet("--build");
-  const wished = isNew ? chooseSources(stack, { pull, forcesBuild, withoutDockerfile: withoutDockerfile(stack) }) : [];
+  const wished = chooseSources(stack, { pull, forcesBuild, withoutDockerfile: withoutDockerfile(stack) });
   if (wished.length === 0) return { stack, show() {} };
   const pulling = withSources(stack, wished);
   const images = wished.map(({ image }) => image);

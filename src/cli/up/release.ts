@@ -1,7 +1,6 @@
-/** Gives a release of a project with the new defaults its order, its watch and its undo. */
+/** Gives a release its order, its watch and its undo. */
 import type { DeploymentPlan } from "../../api/generated/tswarm/v1/deployments.js";
 import { changesServices } from "../../model/stacks/deployments.js";
-import { DEFAULTS_KEY, NEW_DEFAULTS, ROLLBACK_KEY } from "../../model/stacks/project-defaults.js";
 import { isGood } from "../../model/stacks/releases.js";
 import { hasFinished } from "../../model/stacks/runs-once.js";
 import { isRunningWanted } from "../../model/task-states.js";
@@ -25,23 +24,16 @@ export interface Release {
   readonly adjust: DeploymentStages["adjust"];
 }
 
-/**
- * @param isNew whether the project has the new defaults
- * @param hasOwnEnd set for a takeover, which has its own watch and undo, and for `tsctl run`, which needs neither
- */
+/** @param hasOwnEnd set for a takeover, which has its own watch and undo, and for `tsctl run`, which needs neither */
 export async function planRelease(
   given: DeploymentCommand,
   connection: Connection,
   stack: Stack,
-  isNew: boolean,
   hasOwnEnd = false,
 ): Promise<Release> {
   const { invocation, settings } = given;
-  const wantsUndo = stack.options?.rollsBack;
-  if (!isNew && wantsUndo)
-    printWarnings(invocation.terminal, [`${ROLLBACK_KEY} has no effect without "${DEFAULTS_KEY}: ${NEW_DEFAULTS}"`]);
-  if (!isNew) return { command: given, adjust: undefined };
-  const mayUndo = wantsUndo !== false && !settings.rollsBack && !settings.detach && !hasOwnEnd;
+  if (stack.options?.remark) printWarnings(given.given.terminal, [stack.options.remark]);
+  const mayUndo = stack.options?.rollsBack !== false && !settings.rollsBack && !settings.detach && !hasOwnEnd;
   const undoes = mayUndo && (await hasGoodRelease(connection, stack.name));
   const command = undoes ? { ...given, settings: { ...settings, rollsBack: true, isDefaultUndo: true } } : given;
   const adjust: Release["adjust"] = async (deployment, plan, display) => {

@@ -33,7 +33,7 @@ export interface ReplicaVolumes {
   readonly stack: Stack;
   /** Names these volumes in the plan. */
   readonly lines: readonly PathLine[];
-  /** For a new project: returns the specifications whose volumes change with their images. */
+  /** Returns the specifications whose volumes change with their images. */
   afterImages(draft: StackPlan): Promise<ReadonlyMap<string, ServiceSpec>>;
   /** Stores the volumes of the services as they are deployed now. */
   remember(): Promise<void>;

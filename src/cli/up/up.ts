@@ -23,7 +23,6 @@ import { readOrRefuse } from "../stack/files.js";
 import type { LoadedStack } from "../stack/load.js";
 import { showAbsentSecrets, withAbsentSecrets } from "./absent-secrets.js";
 import { withAttachableNetworks } from "./attachable.js";
-import { withDefaults } from "./defaults.js";
 import { lostWithDotenv, namesOfDotenv, noteDeployment } from "./deployed-variables.js";
 import { dryRun } from "./dry-run.js";
 import { addFolderFlags, withProjectFolder } from "./folder.js";
@@ -35,6 +34,7 @@ import { withMissingFiles } from "./missing-files.js";
 import { keepExisting, refuseBesideKept } from "./no-recreate.js";
 import { refuseObstacles } from "./obstacles.js";
 import { onOneNode } from "./one-node.js";
+import { planOverlaps } from "./overlaps.js";
 import { addServicesFlags, readProject } from "./project-flags.js";
 import { withPullOrBuild } from "./pull-or-build.js";
 import { readPull, withPulls } from "./pull-policy.js";
@@ -98,15 +98,15 @@ export const up = async (given: Invocation, own?: RunStages): Promise<number> =>
   const volumes = await withReplicaVolumes(given, connection, folder.stack, stackServices, takeover);
   const placed = await onOneNode(given, connection, await withAttachableNetworks(given, connection, volumes.stack));
   const hosts = new HostServices(given, connection, takeover);
-  const defaults = await withDefaults(given, connection, placed, stackServices, takeover, hosts.place);
-  const whole: Stack = await withTakeoverObstacles(invocation, connection, takeover, defaults.stack);
+  const overlaps = await planOverlaps(given, connection, await hosts.place(placed), takeover);
+  const whole: Stack = await withTakeoverObstacles(invocation, connection, takeover, overlaps.stack);
 
   const named = own ? await own.select(connection, whole, takeover) : selectForUp(whole, given.args, flags);
   const live = await readLiveObjects(connection, named);
   await checkStackFeatures(connection, named, live);
   const scaled = withScaledToZero(given, withScales(named, flags), live);
   const kept = keepExisting(scaled, live, flags);
-  const sources = await withPullOrBuild(invocation, connection, kept.others, live.services, defaults.isNew, takeover);
+  const sources = await withPullOrBuild(invocation, connection, kept.others, live.services, takeover);
   const pulls = await withPulls(invocation, connection, sources.stack, live.services, takeover.plan?.nodeId);
   const chosen = await withMissingFiles(invocation, connection, pulls.stack, live);
   const files = await refuseForgottenFiles(given, connection, project, {
@@ -125,7 +125,7 @@ export const up = async (given: Invocation, own?: RunStages): Promise<number> =>
     obstacles: [...(chosen.obstacles ?? []), ...lost, ...unstored],
     pins: { nodeIds: Object.fromEntries(pins.map(({ name, nodeId }) => [name, nodeId])) },
     takeLive: () => unread.pop(),
-    ...(defaults.isNew && { afterImages: volumes.afterImages }),
+    afterImages: volumes.afterImages,
   };
   const plan = await refuseObstacles(invocation, connection, stack, live);
   kept.check(plan);
@@ -141,12 +141,11 @@ export const up = async (given: Invocation, own?: RunStages): Promise<number> =>
     withTakeoverSettings(run, takeover),
     connection,
     stack,
-    defaults.isNew,
     own !== undefined || takeover.plan !== undefined,
   );
   if (flags.isSet("--dry-run")) guard.show(plan);
   if (flags.isSet("--dry-run")) await hosts.show(stack);
-  if (flags.isSet("--dry-run")) return dryRun(release.command, connection, stack, defaults.show);
+  if (flags.isSet("--dry-run")) return dryRun(release.command, connection, stack, overlaps.show);
   warnOfOrphans(invocation, plan);
   const status = await (own?.deploy ?? deployLoaded)(release.command, connection, stack, {
     builds: stack.services.some(({ build }) => build),
@@ -155,10 +154,8 @@ export const up = async (given: Invocation, own?: RunStages): Promise<number> =>
       if (!flags.isSet("--drop-image-volumes")) await refuseReplacement(connection, stack.name, replacedBy(planned));
       await guard.announce();
       guard.show(planned);
-      defaults.show(planned);
-      if (defaults.isNew && !own)
-        printWarnings(given.terminal, skippedStepsWarnings(planned, whole.services, stackServices));
-      await defaults.remember();
+      overlaps.show(planned);
+      if (!own) printWarnings(given.terminal, skippedStepsWarnings(planned, whole.services, stackServices));
       await folder.remember();
       // A takeover that fails leaves nothing of its files behind.
       if (!takeover.plan) await files.remember();
@@ -219,11 +216,7 @@ export const UP_COMMAND: CommandDefinition = {
       .option("--resolve-image <when>", "Resolve image digests: always, changed or never (default: changed)")
       .option("--prune", "The same as --remove-orphans");
     addDeploymentFlags(command);
-    addWaitFlags(
-      command,
-      "Has no effect: up never attaches to the services",
-      "15s, or 1s for a project that uses the defaults of version 0.6",
-    )
+    addWaitFlags(command, "Has no effect: up never attaches to the services", "15s")
       .option("--wait", "Has no effect: up waits until the services are running and healthy, unless you add --no-wait")
       .option("--no-wait", "Do not wait for the services to converge")
       .optionsGroup(ANSWERS_HEADING)

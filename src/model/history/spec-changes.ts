@@ -29,7 +29,7 @@ import type { FieldChange } from "../../api/generated/tswarm/v1/history.js";
 import { asWritten, recordsOf, recordText } from "../images/service-images.js";
 import { type PortRange, portRanges, publishedText, targetText } from "../ports/port-ranges.js";
 import { serviceNetworks } from "../service-spec.js";
-import { OVERRIDES_LABEL } from "../stacks/compose-meaning.js";
+import { DEFAULTS_LABEL, OVERRIDES_LABEL } from "../stacks/compose-meaning.js";
 import { NANO } from "../text/amount.js";
 import { formatBytes, formatEnum } from "../text/format.js";
 import { containerOf, readWorkload, type WorkloadSettings } from "../workload.js";
@@ -76,7 +76,7 @@ function fieldsOf(stored: ServiceSpec, networkName: (id: string) => string): Fie
   }
   fields.set("publish", spec.endpoint && portRanges(spec.endpoint.ports).map(portText).join(" "));
   if (spec.endpoint?.mode) fields.set("endpoint-mode", formatEnum(ResolutionMode, spec.endpoint.mode));
-  const { [OVERRIDES_LABEL]: _, ...labels } = spec.annotations?.labels ?? {};
+  const { [OVERRIDES_LABEL]: _overrides, [DEFAULTS_LABEL]: _defaults, ...labels } = spec.annotations?.labels ?? {};
   fields.setLabels("label", labels);
   if (spec.task) addTask(fields, spec.task);
   addUpdate(fields, "update", spec.update);

@@ -7,7 +7,7 @@ import type { ServiceSpec, TaskSpec } from "../../api/generated/docker/swarmkit/
 import { type Mount, Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { ANONYMOUS_DATA_LABEL } from "../labels/node-labels.js";
 import { VOLUMES_FROM_LABEL } from "../labels/task-label.js";
-import { hasNewDefaults } from "../stacks/project-defaults.js";
+import { hasComposeMeaning } from "../stacks/compose-meaning.js";
 import { jsonOf } from "../text/decode.js";
 import { readWorkload } from "../workload.js";
 import { isDisposable } from "./image-volumes.js";
@@ -23,7 +23,7 @@ const reports = new WeakMap<Node, unknown>();
 
 /**
  * Returns the targets of a task's anonymous volumes that hold files, as its node last reported them. It leaves out what
- * the service has declared a cache, and in a new project the paths that are disposable by convention.
+ * the service has declared a cache, and in a project the paths that are disposable by convention.
  */
 export function anonymousData(task: Task, node: Node | undefined, service: Service | undefined): readonly string[] {
   const text = node?.description?.engine?.labels[ANONYMOUS_DATA_LABEL];
@@ -37,7 +37,7 @@ export function anonymousData(task: Task, node: Node | undefined, service: Servi
     .settings.mounts.filter(({ volumeOptions }) => isCache(volumeOptions?.labels))
     .map(({ target }) => cleanPath(target));
   const isData = (target: string) =>
-    !caches.includes(target) && !(hasNewDefaults(service?.spec) && isDisposable(target));
+    !caches.includes(target) && !(hasComposeMeaning(service?.spec?.annotations?.labels) && isDisposable(target));
   return targets.filter((target) => typeof target === "string" && isData(target));
 }
 

@@ -22,7 +22,7 @@ import { mountBackupLabels } from "../../model/backups/labels.js";
 import { DEFAULT_RESTART, DEFAULT_UPDATE } from "../../model/policy-defaults.js";
 import { portRanges, publishedText, targetText } from "../../model/ports/port-ranges.js";
 import { isJob } from "../../model/service-spec.js";
-import { OVERRIDES_LABEL, VARIABLES_LABEL } from "../../model/stacks/compose-meaning.js";
+import { DEFAULTS_LABEL, OVERRIDES_LABEL, VARIABLES_LABEL } from "../../model/stacks/compose-meaning.js";
 import { meaningOf } from "../../model/task-meaning.js";
 import { JOINED_LABEL } from "../../model/volumes/joined-volumes.js";
 import { readWorkload } from "../../model/workload.js";
@@ -76,7 +76,7 @@ type Reader = (spec: ServiceSpec, naming: ObjectNaming) => Iterable<readonly [st
 const READERS: Readonly<Record<SpecPart, Reader>> = {
   labels: ({ annotations }) =>
     named("label", annotations?.labels ?? {}).filter(([field]) =>
-      [VARIABLES_LABEL, OVERRIDES_LABEL, JOINED_LABEL].every((name) => field !== `label ${name}`),
+      [VARIABLES_LABEL, OVERRIDES_LABEL, DEFAULTS_LABEL, JOINED_LABEL].every((name) => field !== `label ${name}`),
     ),
   runtime: ({ task }, naming) => runtimeFields(task, naming),
   resources: ({ task }) => lines("resources", task?.resources && ResourcesJson.toJSON(task.resources)),

@@ -8,7 +8,6 @@ import type { DeploymentPlan, PlannedService } from "../../api/generated/tswarm/
 import { durationMs } from "../../api/time.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { DEFAULT_UPDATE } from "../../model/policy-defaults.js";
-import { hasNewDefaults } from "../../model/stacks/project-defaults.js";
 import { readUpdate } from "../../model/status/update-report.js";
 import { hasEnded, isRunningWanted, isWanted } from "../../model/task-states.js";
 import { permanentFailure } from "../../operations/convergence/permanent-failure.js";
@@ -38,8 +37,8 @@ export class EarlyCrashes {
    * @param planned a service that the deployment has written
    */
   excuses(planned: PlannedService, view: ServiceView): boolean {
-    const { spec, updateStatus } = view.service;
-    if (updateStatus?.state !== UpdateState.PAUSED || !hasNewDefaults(spec) || planned.runsOnce) return false;
+    const { updateStatus } = view.service;
+    if (updateStatus?.state !== UpdateState.PAUSED || planned.runsOnce) return false;
     if (readUpdate(updateStatus).cause?.kind !== "task-failed" || permanentFailure(view) !== undefined) return false;
     return restartsDatabase(this.#plan.services.filter(({ key }) => key !== planned.key));
   }

@@ -62,7 +62,7 @@ export function loadImages(given: StackRequest): ImagesOfStack {
       ...(build && request.readsBuilds && { build: readBuild(build, name, files.root.get("secrets"), notes) }),
     };
   });
-  const options = readProjectOptions(files.root, meaning, notes);
+  const options = readProjectOptions(files.root, notes);
   const withMeaning = (stack: Stack): Stack =>
     withImageKeys({ ...stack, ...options, meaning }, files.root, { names, notes });
   return { name: names.stack, services, warnings: notes.warnings(), ...(meaning && { withMeaning }) };

@@ -88,7 +88,7 @@ export function loadStack(request: StackRequest, notes = new ComposeWarnings()):
     },
     externalVolumes: [...externalVolumes],
     ...ofProject,
-    ...readProjectOptions(root, request.meaning, notes),
+    ...readProjectOptions(root, notes),
     warnings: notes.warnings(),
   };
   if (!request.meaning) return stack;

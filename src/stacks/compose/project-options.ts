@@ -1,31 +1,33 @@
-/** Reads the keys at the top of a file that say how `tsctl up` releases the project. */
-import type { Meaning } from "../../model/stacks/compose-meaning.js";
-import { DEFAULTS_KEY, FIRST_DEFAULTS, NEW_DEFAULTS, ROLLBACK_KEY } from "../../model/stacks/project-defaults.js";
+/** Reads what a file says about how tsctl releases its stack. */
 import type { Stack } from "../../rollout/stack.js";
 import type { Field } from "./field.js";
 import type { ComposeWarnings } from "./warnings.js";
 
-const KEYS: readonly string[] = [DEFAULTS_KEY, ROLLBACK_KEY];
-const DEFAULTS = { [FIRST_DEFAULTS]: FIRST_DEFAULTS, [NEW_DEFAULTS]: NEW_DEFAULTS } as const;
+const ROLLBACK_KEY = "x-tswarm-rollback";
+/** In 0.7.0, this key chose between two sets of defaults. */
+const DEFAULTS_KEY = "x-tswarm-defaults";
 
 /** @throws StackFileError */
-export function readProjectOptions(
-  root: Field,
-  meaning: Meaning | undefined,
-  notes: ComposeWarnings,
-): Pick<Stack, "options"> {
+export function readProjectOptions(root: Field, notes: ComposeWarnings): Pick<Stack, "options"> {
   for (const [key, field] of root.entries()) {
-    if (KEYS.includes(key) && !meaning) notes.warn(`${key} has no effect here, because only "tsctl up" reads it`);
     // A mapping may be there for its anchor.
-    if (key.startsWith("x-tswarm") && !KEYS.includes(key) && field.node.kind === "scalar")
-      notes.warn(
-        `${key} is unknown and has no effect; the known x-tswarm keys at the top of a file are ${KEYS.join(" and ")}`,
-      );
+    if (key.startsWith("x-tswarm") && key !== ROLLBACK_KEY && key !== DEFAULTS_KEY && field.node.kind === "scalar")
+      notes.warn(`${key} is unknown and has no effect; the only x-tswarm key at the top of a file is ${ROLLBACK_KEY}`);
   }
-  for (const [name, service] of root.get("services")?.entries() ?? []) {
-    const misplaced = service.isMapping && KEYS.find((key) => service.child(key));
-    if (misplaced) notes.warn(`service ${name}: ${misplaced} has no effect; move it to the top of the file`);
+  const services = (root.get("services")?.entries() ?? []).filter(([, service]) => service.isMapping);
+  for (const [name, service] of services) {
+    if (service.child(ROLLBACK_KEY))
+      notes.warn(`service ${name}: ${ROLLBACK_KEY} has no effect; move it to the top of the file`);
   }
-  if (!meaning || !KEYS.some((key) => root.get(key))) return {};
-  return { options: { defaults: root.get(DEFAULTS_KEY)?.oneOf(DEFAULTS), rollsBack: root.get(ROLLBACK_KEY)?.flag() } };
+  const rollsBack = root.get(ROLLBACK_KEY)?.flag() ?? !services.some(([, service]) => leavesFailedUpdate(service));
+  const remark =
+    root.get(DEFAULTS_KEY) &&
+    `${DEFAULTS_KEY} has no effect any more, because all projects have the same defaults; remove the key; to leave a failed release as it is, set "${ROLLBACK_KEY}: false"`;
+  return { options: { rollsBack, remark } };
+}
+
+/** Whether the file asks that a failed update stays. Swarm's default is `pause` too, so only the file can tell. */
+function leavesFailedUpdate(service: Field): boolean {
+  const action = service.get("deploy")?.get("update_config")?.get("failure_action")?.optionalText();
+  return action === "pause" || action === "continue";
 }

@@ -14,7 +14,6 @@ import { nodeName } from "../../model/nodes/node-name.js";
 import { hasSchedule } from "../../model/schedules/labels.js";
 import { isJob, serviceNetworks } from "../../model/service-spec.js";
 import { ownerName } from "../../model/sidecars.js";
-import { DEFAULTS_KEY, NEW_DEFAULTS } from "../../model/stacks/project-defaults.js";
 import { readWorkload } from "../../model/workload.js";
 import { nameOf } from "../../rollout/plan/live-stack.js";
 import type { Stack, StackService } from "../../rollout/stack.js";
@@ -23,8 +22,6 @@ import { onNode } from "../takeover/services.js";
 import { bestNode, fits, isSpread, type OneNodeFacts, takesTasks } from "./one-node.js";
 
 export interface HostFacts extends OneNodeFacts {
-  /** Whether the project has the new defaults. */
-  readonly isNew: boolean;
   /** The tasks that should run. */
   readonly tasks: readonly Task[];
   /** The node on which the project ran under Compose. */
@@ -73,17 +70,18 @@ export function planHostServices(stack: Stack, facts: HostFacts, hostNetworkId: 
     const task = facts.tasks.find(({ serviceId, nodeId }) => serviceId === live.id && nodeId);
     return constrainedNode(service) ?? nodes.find(({ id }) => id === task?.nodeId);
   };
+  const runsOnSeveralNodes = (service: StackService): boolean => {
+    const live = liveOf(service);
+    if (!live?.spec || service.hasReplicas || !isSpread(live.spec)) return false;
+    return new Set(facts.tasks.flatMap(({ serviceId, nodeId }) => (serviceId === live.id && nodeId) || [])).size > 1;
+  };
   const chosen = new Map<StackService, Node>();
   const services = found.map(({ service, key }): HostService => {
     const group = groupOf(service, stack.services);
     const possible = nodes.filter((node) => group.every(({ spec }) => fits(spec, node, facts)));
     const present = presentNode(service);
-    if (!facts.isNew) {
-      if (possible.length <= 1) return { service, key, node: possible[0] };
-      const place = present ? `leave node ${nodeName(present)}` : "move to another node";
-      const warning = `${service.name} uses ${key}, and may ${place} whenever its task is replaced; to keep the service on one node, give it a placement constraint, or add "${DEFAULTS_KEY}: ${NEW_DEFAULTS}" to the file`;
-      return { service, key, warning };
-    }
+    // A constraint would move tasks of a service that was scaled up.
+    if (group.some(runsOnSeveralNodes)) return { service, key };
     const node = bestNode(possible, (node) => [
       node.spec?.availability !== Availability.DRAIN,
       group.some((one) => presentNode(one) === node),

@@ -1,4 +1,4 @@
-/** Decides whether a new project pulls or builds the image of a service that has `image` and `build`. It is pure. */
+/** Decides whether a project pulls or builds the image of a service that has `image` and `build`. It is pure. */
 import { isClusterImage } from "../../model/images/cluster-images.js";
 import { PULL_LABEL } from "../../model/labels/spec-labels.js";
 import { containerOf } from "../../model/workload.js";

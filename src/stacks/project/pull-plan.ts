@@ -44,7 +44,7 @@ export function planPull(stack: Stack, use: ImageUse, facts: PullFacts): PullSte
   if (service.source === "build") return { change };
   if (stack.services.some((one) => one.build && pushedName(imageOf(one)) === pushedName(text)))
     return without(`since "tsctl up" builds ${text}; to pull instead, add --no-build`);
-  // For an image that can be built too, --pull chooses the registry's. In a new project, a policy does so too.
+  // For an image that can be built too, --pull chooses the registry's, and so does a policy.
   const prefersRegistry = pull === "always" || (service.source === "pull" && isDue);
   if (isOfCluster && !(builder && prefersRegistry)) return { change: change ?? (isDue ? AGAIN : undefined) };
   if (policy === "never") return without('since the service has "pull_policy: never"');

@@ -6,7 +6,6 @@ import { volumeName } from "../../model/stacks/project-volumes.js";
 import type { Connection } from "../../operations/connection.js";
 import { ClientError } from "../../operations/failure.js";
 import { listPins } from "../../operations/volumes/pins.js";
-import { recordDefaults, recordedDefaults } from "./defaults/record.js";
 import { findPathsConfig, pathsIn, writePaths } from "./paths-record.js";
 import { rememberMounts } from "./replica-record.js";
 import { rememberVariableNames } from "./variable-names.js";
@@ -18,7 +17,6 @@ export async function beforeRemoval(
   deployed: readonly Service[],
 ): Promise<void> {
   if (!deployed.some(({ spec }) => hasComposeMeaning(spec?.annotations?.labels))) return;
-  await recordDefaults(connection, stack, recordedDefaults(await findPathsConfig(connection, stack), deployed)!);
   await rememberVariableNames(connection, stack, deployed);
   await rememberMounts(connection, stack, deployed);
   const [config, { pins }] = await Promise.all([findPathsConfig(connection, stack), listPins(connection)]);

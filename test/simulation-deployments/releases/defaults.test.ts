@@ -1,10 +1,7 @@
-/** Which projects have the new defaults, and what a rollback does after their undo. */
+/** What switches the undo off, and what a rollback does after the undo. */
 import { configured, type File, ONE_REPLICA, routed } from "./files.js";
 import { answering } from "./programs.js";
 import { type Shop, scenario } from "./shop.js";
-
-const OLD: File = { ...ONE_REPLICA, "x-tswarm-defaults": "0.6" };
-const NEW: File = { ...ONE_REPLICA, "x-tswarm-defaults": "0.7" };
 
 scenario("x-tswarm-rollback: false switches only the undo off", async (t, shop) => {
   const file = { ...ONE_REPLICA, "x-tswarm-rollback": false };
@@ -16,35 +13,15 @@ scenario("x-tswarm-rollback: false switches only the undo off", async (t, shop) 
   t.like(await shop.tsctl("stack", "rollback", "-y", "shop"), { status: 0, failedVisits: 0, runs: { web: "v1" } });
 });
 
-scenario("a project with the defaults of 0.6 stops first, accepts 404, and undoes nothing", async (t, shop) => {
-  await shop.given(OLD);
+scenario("x-tswarm-defaults has no effect, and up says so without failing --strict", async (t, shop) => {
+  const file = { ...ONE_REPLICA, "x-tswarm-defaults": "0.6" };
+  await shop.given(file);
+  const unchanged = await shop.up(file, "--strict");
+  t.is(unchanged.status, 0);
+  t.regex(unchanged.output, /x-tswarm-defaults has no effect any more/);
   shop.build("v2", answering(404));
-  t.like(await shop.up(OLD), { status: 0, runs: { web: "v2" } });
-  t.true(shop.lives("web v1")[0]!.endedMs! <= shop.lives("web v2")[0]!.startedMs);
-  shop.build("v3", answering(500));
-  t.like(await shop.up(OLD), { status: 1, runs: { web: "v3" } });
+  t.like(await shop.up(file), { status: 1, failedVisits: 0, runs: { web: "v1" } });
 });
-
-const HISTORIES: readonly (readonly [title: string, history: (shop: Shop) => Promise<unknown>, isNew: boolean])[] = [
-  ["a project keeps the old defaults without the line", (shop) => shop.given(OLD), false],
-  ["a project keeps the old defaults after down", (shop) => shop.given(OLD).then(() => downAndUp(shop)), false],
-  ["a project keeps the new defaults after down", (shop) => shop.given(ONE_REPLICA).then(() => downAndUp(shop)), true],
-  ["one line switches an old project", (shop) => shop.given(OLD).then(() => shop.given(NEW)), true],
-];
-
-async function downAndUp(shop: Shop): Promise<void> {
-  const { status, output } = await shop.tsctl("down", "--project-name", "shop");
-  if (status !== 0) throw new Error(output);
-  await shop.given(ONE_REPLICA);
-}
-
-for (const [title, history, isNew] of HISTORIES) {
-  scenario(title, async (t, shop) => {
-    await history(shop);
-    shop.build("v2", answering(404));
-    t.like(await shop.up(ONE_REPLICA), isNew ? { status: 1, runs: { web: "v1" } } : { status: 0, runs: { web: "v2" } });
-  });
-}
 
 scenario("stack deploy keeps Swarm's order, and does not watch for 15 s", async (t, shop) => {
   const fileOf = (version: string): File => ({ services: { web: routed(configured(version)) } });

@@ -22,7 +22,6 @@ import { STACK_LABEL } from "../../../model/labels/stack-labels.js";
 import { ALGORITHM_LABEL } from "../../../model/network/load-balancing.js";
 import { ALLOW_LABEL } from "../../../model/rehearsal.js";
 import { isStopped } from "../../../model/stacks/handover-stop.js";
-import { DEFAULTS_LABEL } from "../../../model/stacks/project-defaults.js";
 import type { StoreReader } from "../../../store/tables.js";
 import { isHeld } from "../../recovery-holds.js";
 import { type LeftRoute, leftRoutes } from "./left-routes.js";
@@ -110,7 +109,7 @@ export function changesRoutes(service: Service | undefined, previous: Service | 
   return (
     !hasSameHttpLabels(labels, before) ||
     isStopped(service?.spec) !== isStopped(previous?.spec) ||
-    [STACK_LABEL, ALGORITHM_LABEL, ALLOW_LABEL, DEFAULTS_LABEL].some((name) => labels?.[name] !== before?.[name])
+    [STACK_LABEL, ALGORITHM_LABEL, ALLOW_LABEL].some((name) => labels?.[name] !== before?.[name])
   );
 }
 

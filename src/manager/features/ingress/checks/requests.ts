@@ -7,7 +7,7 @@ import { hostlessCheck } from "../../../../model/ingress/hostless-checks.js";
 import { type HttpRoute, isWildcard, serviceRouting } from "../../../../model/ingress/http-routes.js";
 import { NONE } from "../../../../model/ingress/http-settings.js";
 import { barePath, matchesPath, routeOfRequest } from "../../../../model/ingress/route-paths.js";
-import { hasNewDefaults } from "../../../../model/stacks/project-defaults.js";
+import { hasComposeMeaning } from "../../../../model/stacks/compose-meaning.js";
 
 /** Every node gets the requests, so these limit their size. */
 const MAX_HOSTS = 3;
@@ -35,7 +35,7 @@ export function checkRequests(
     const byPort = Map.groupBy(candidates(service, byHost), ({ share }) => share.target!.port);
     const hostless = hostlessCheck(service.spec);
     const requests = hostless ? [hostless] : [...byPort.values()].flatMap(choose).map((one) => requestOf(one, byHost));
-    const isStrict = hasNewDefaults(service.spec);
+    const isStrict = hasComposeMeaning(service.spec?.annotations?.labels);
     return [service.id, isStrict ? requests.map((one) => ({ ...one, isStrict })) : requests] as const;
   });
   return new Map(all.filter(([, requests]) => requests.length > 0));

@@ -5,12 +5,13 @@ import { MEANING_OF_UP } from "../../../../model/docker/docker-limits.js";
 import { internalLabel } from "../../../../model/labels/label.js";
 import { CONTAINER_NAME_LABEL, EXPOSED_LABEL } from "../../../../model/stacks/compose-labels.js";
 import {
+  DEFAULTS_LABEL,
   hasComposeMeaning,
   MEANING_LABEL,
   OVERRIDES_LABEL,
+  RECORDED_DEFAULTS_LABEL,
   VARIABLES_LABEL,
 } from "../../../../model/stacks/compose-meaning.js";
-import { RECORDED_DEFAULTS_LABEL } from "../../../../model/stacks/project-defaults.js";
 import {
   COMPOSE_FILES_LABEL,
   PATHS_LABEL,
@@ -29,6 +30,7 @@ export const COMPOSE_MEANING: Feature = {
     internalLabel(MEANING_LABEL, "service", "container"),
     internalLabel(VARIABLES_LABEL, "service"),
     internalLabel(OVERRIDES_LABEL, "service"),
+    internalLabel(DEFAULTS_LABEL, "service"),
     internalLabel(CONTAINER_NAME_LABEL, "container"),
     internalLabel(EXPOSED_LABEL, "container"),
     internalLabel(USER_STOP_LABEL, "service"),
