@@ -17,7 +17,15 @@ import { serviceNetworks } from "../../../model/service-spec.js";
 import { ownerName } from "../../../model/sidecars.js";
 import { CONTAINER_NAME_LABEL } from "../../../model/stacks/compose-labels.js";
 import { isRunningWanted } from "../../../model/task-states.js";
-import { AT_MOST_ONE_LABEL, atMostOneSetting, tasksAtOnce } from "../../../model/volumes/volume-use.js";
+import { serverVolumes } from "../../../model/volumes/database-servers.js";
+import {
+  AT_MOST_ONE_LABEL,
+  atMostOneSetting,
+  slotUser,
+  tasksAtOnce,
+  volumeBinding,
+  volumeUses,
+} from "../../../model/volumes/volume-use.js";
 import { writableMounts } from "../../../model/volumes/writable-mounts.js";
 import { containerOf } from "../../../model/workload.js";
 import { nameOf } from "../../../rollout/plan/live-stack.js";
@@ -38,8 +46,8 @@ export interface OverlapFacts {
 interface Obstacle {
   /** Completes "because …". */
   readonly why: string;
-  /** The key of the file that changes it. */
-  readonly key: string;
+  /** The key of the file that changes it, if one does. */
+  readonly key?: string | undefined;
 }
 
 export function hasRoute({ spec }: Pick<StackService, "spec">): boolean {
@@ -70,47 +78,67 @@ export function overlapLine(
 ): string | undefined {
   const { name, spec, hasOrder } = service;
   const { order, parallelism } = spec.update ?? DEFAULT_UPDATE;
-  if (order === Order.START_FIRST && atMostOneSetting(spec) !== true)
+  if (order === Order.START_FIRST && !singleTaskRule(spec))
     return `${name}: the new version starts while the old one still runs; to stop the old one first, set "${ORDER_KEY}: stop-first"`;
   if (replicas === 0 || (parallelism > 0 && (replicas ?? Number.POSITIVE_INFINITY) > parallelism)) return undefined;
-  const obstacle = hasOrder && order !== Order.START_FIRST ? undefined : obstacleOf(service, stack, facts);
-  const { why, key } = obstacle ?? { why: "its order is stop-first", key: START_FIRST };
-  return `${name} will be down for a moment, because ${why}; to avoid that, ${key === START_FIRST ? "set" : "change"} "${key}"`;
+  const obstacle = obstacleOf(service, stack, facts);
+  const effect = `${name} will be down for a moment, because`;
+  if (obstacle && obstacle.key !== START_FIRST) {
+    const advice = obstacle.key ? `; to avoid that, change "${obstacle.key}"` : "";
+    return `${effect} ${obstacle.why}${advice}`;
+  }
+  const why = obstacle && !hasOrder ? obstacle.why : "its order is stop-first";
+  return `${effect} ${why}; to avoid that, set "${START_FIRST}"`;
 }
 
+/** Returns an obstacle that start-first overcomes only if the service has no other. */
 function obstacleOf(service: StackService, stack: Stack, facts: OverlapFacts): Obstacle | undefined {
-  const sidecars = stack.services.filter(({ spec }) => ownerName(spec.task) === nameOf(service));
-  const ofSidecar = sidecars.find(({ spec }) => obstacleIn(spec, stack, facts));
-  const own = obstacleIn(service.spec, stack, facts);
-  if (own) return own;
-  if (ofSidecar) return { why: `its sidecar ${ofSidecar.name} cannot run twice`, key: START_FIRST };
-  if (facts.isTakenOver) return { why: "it was taken over from docker compose", key: START_FIRST };
+  const obstacles = [...obstaclesIn(service.spec, stack, facts)];
+  // The leader refuses start-first for a service whose network another one uses.
+  const sidecar = stack.services.find(({ spec }) => ownerName(spec.task) === nameOf(service));
+  if (sidecar) obstacles.push({ why: `its sidecar ${sidecar.name} shares its network` });
+  if (facts.isTakenOver) obstacles.push({ why: "it was taken over from docker compose", key: START_FIRST });
   // Nobody knows whether two versions of another maker's program can share their data.
   if (!service.buildKey)
-    return {
+    obstacles.push({
       why: "two versions of an image that the project does not build may be unable to run side by side",
       key: START_FIRST,
-    };
-  if (!needsRoom(service) || hasRoom(service, facts)) return undefined;
-  const key = service.spec.task?.placement?.maxReplicas ? "placement.max_replicas_per_node" : "resources.reservations";
-  return { why: "no node has room for an extra task", key: `deploy.${key}` };
+    });
+  if (needsRoom(service) && !hasRoom(service, facts)) {
+    const isLimited = Boolean(service.spec.task?.placement?.maxReplicas);
+    const key = isLimited ? "deploy.placement.max_replicas_per_node" : "deploy.resources.reservations";
+    obstacles.push({ why: "no node has room for an extra task", key });
+  }
+  return obstacles.find(({ key }) => key !== START_FIRST) ?? obstacles[0];
 }
 
-function obstacleIn(spec: ServiceSpec, stack: Stack, { networks }: OverlapFacts): Obstacle | undefined {
+/** Finds the rule by which the cluster stops the old task first, whatever the order is. */
+function singleTaskRule(spec: ServiceSpec): Obstacle | undefined {
+  const setting = atMostOneSetting(spec);
+  const user = slotUser("", spec, 1);
+  const pinned = volumeUses(user).filter((use) => use.isWritable && volumeBinding(use, spec) === "pinned");
+  const [volume] = [...serverVolumes(user), ...(setting === false ? [] : pinned)];
+  if (volume) return { why: `only one task at a time may write to ${volume.target}` };
+  return setting ? { why: "it may have only one task at a time", key: AT_MOST_ONE_LABEL } : undefined;
+}
+
+function obstaclesIn(spec: ServiceSpec, stack: Stack, { networks }: OverlapFacts): readonly Obstacle[] {
   const labels = containerOf(spec.task)?.labels ?? {};
   const { devices, cdiDevices, gpus } = readHostPrivileges(labels);
   const networkOf = (name: string) =>
     [...stack.networks, ...networks.map((one) => one.spec)].find((one) => one?.annotations?.name === name);
   const [mount] = writableMounts(spec);
-  if (atMostOneSetting(spec)) return { why: "it may have only one task at a time", key: AT_MOST_ONE_LABEL };
+  const rule = singleTaskRule(spec);
+  const obstacles = rule ? [rule] : [];
   if (spec.endpoint?.ports.some(({ publishMode }) => publishMode === PublishMode.HOST))
-    return { why: "it publishes a port in host mode", key: "ports: mode" };
+    obstacles.push({ why: "it publishes a port in host mode", key: "ports: mode" });
   if (serviceNetworks(spec).some(({ target }) => target === "host" || isLanNetwork(networkOf(target))))
-    return { why: "it uses the host's network or LAN", key: START_FIRST };
+    obstacles.push({ why: "it uses the host's network or LAN" });
   if (devices.length > 0 || cdiDevices || gpus || spec.task?.resources?.reservations?.generic.length)
-    return { why: "it has a device", key: START_FIRST };
-  if (mount) return { why: `it can write to ${mount.target}`, key: START_FIRST };
-  return labels[CONTAINER_NAME_LABEL] ? { why: "it has a container_name", key: START_FIRST } : undefined;
+    obstacles.push({ why: "it has a device" });
+  if (mount) obstacles.push({ why: `it can write to ${mount.target}`, key: START_FIRST });
+  if (labels[CONTAINER_NAME_LABEL]) obstacles.push({ why: "it has a container_name", key: START_FIRST });
+  return obstacles;
 }
 
 /** Whether the nodes can hold one task more than the service has. A global service needs that on each of its nodes. */
