@@ -30,7 +30,7 @@ test("the warning's advice takes the data along, with a target and without one",
 
     t.deepEqual(deploy("shop"), []);
     await untilData("shop", "shop");
-    t.regex(deploy("store", {}, "diff").join(), /if you have renamed stack shop, remove stack shop and deploy/);
+    t.deepEqual(deploy("store", {}, "diff"), [], "a copy beside the running stack is no rename");
     tsctl("stack rm shop");
     t.deepEqual(deploy("store"), [
       'stack store starts with empty volumes; if you have renamed stack shop, deploy with the former names under "volumes:" in the file: "name: shop_data"',

@@ -66,7 +66,7 @@ export async function renamedStackWarnings(
   if (!isNew || !specs.some(({ task, annotations }) => namesVolumes(task, annotations))) return [];
   const pins = await unlessFailed(listPins(connection));
   for (const former of pins ? formerStacks(plan.stack, specs, live.services, pins) : []) {
-    if (former.isDeployed || (await hasItsVolumes(connection, former))) {
+    if (await hasItsVolumes(connection, former)) {
       if (hasComposeMeaning(specs[0]!.annotations?.labels)) return [renamedProjectWarning(plan.stack, former)];
       return [renameWarning(plan.stack, former, await targetFlags(connection, former))];
     }

@@ -18,7 +18,6 @@ export interface LeftVolume {
 
 export interface FormerStack {
   readonly name: string;
-  readonly isDeployed: boolean;
   readonly volumes: readonly LeftVolume[];
 }
 
@@ -27,7 +26,8 @@ const MAX_NAMED = 4;
 const MAX_SLOTS = 100;
 
 /**
- * Many stacks have a volume "data" and a service "db" with the same image, so all services have to match.
+ * Many stacks have a volume "data" and a service "db" with the same image, so all services have to match. A stack
+ * that is still deployed does not count, because the new one is then a copy of it, as for staging.
  * @param specs the services of the new stack
  * @returns the likeliest first
  */
@@ -37,7 +37,7 @@ export function formerStacks(
   services: readonly Service[],
   { pins, uses }: Pins,
 ): readonly FormerStack[] {
-  const deployed = Map.groupBy(services, stackOf);
+  const deployed = new Set(services.map(stackOf));
   if (deployed.has(stack)) return [];
   const withData = pins.filter(({ hasData }) => hasData);
   const own = applicationOf(stack, specs);
@@ -48,17 +48,16 @@ export function formerStacks(
       const suffix = to.slice(stack.length);
       for (const { name: from, application } of withData.filter(({ name }) => name.endsWith(suffix))) {
         const other = from.slice(0, -suffix.length);
-        const running = deployed.get(other)?.map((service) => service.spec!);
         const isLeft = application === own && !uses.some(({ volume }) => volume === from);
-        if (running ? applicationOf(other, running) === own : isLeft) {
+        if (isLeft && !deployed.has(other)) {
           getOrAdd(found, other, () => new Map()).set(to, { from, to, isPerSlot });
         }
       }
     }
   }
   return [...found]
-    .map(([name, volumes]) => ({ name, isDeployed: deployed.has(name), volumes: [...volumes.values()] }))
-    .sort((one, other) => other.volumes.length - one.volumes.length || +one.isDeployed - +other.isDeployed);
+    .map(([name, volumes]) => ({ name, volumes: [...volumes.values()] }))
+    .sort((one, other) => other.volumes.length - one.volumes.length);
 }
 
 /**
@@ -68,8 +67,7 @@ export function formerStacks(
 export function renameWarning(stack: string, former: FormerStack, targetFlags: readonly string[] | undefined): string {
   const named = former.volumes.slice(0, MAX_NAMED);
   const more = former.volumes.length > MAX_NAMED ? `, and likewise for ${former.volumes.length - MAX_NAMED} more` : "";
-  const first = former.isDeployed ? `remove stack ${former.name} and ` : "";
-  const start = `stack ${stack} starts with empty volumes; if you have renamed stack ${former.name}, ${first}`;
+  const start = `stack ${stack} starts with empty volumes; if you have renamed stack ${former.name}, `;
   if (targetFlags) {
     const commands = named.flatMap(({ from, to }) => [
       tsctl("backup create", from, ...targetFlags),

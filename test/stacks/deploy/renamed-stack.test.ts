@@ -22,7 +22,21 @@ function service(
 }
 
 function find(volumes: readonly string[], live: readonly Service[], wanted = service("store"), used = "") {
-  const application = applicationOf("shop", [service("shop").spec!]);
+  return findAfter([service("shop")], volumes, live, wanted, used);
+}
+
+/** @param removed the services that the stack shop had */
+function findAfter(
+  removed: readonly Service[],
+  volumes: readonly string[] = ["shop_data"],
+  live: readonly Service[] = [],
+  wanted = service("store"),
+  used = "",
+) {
+  const application = applicationOf(
+    "shop",
+    removed.map(({ spec }) => spec!),
+  );
   const pins = volumes.map((name) => ({ name, hasData: true, application }));
   return formerStacks("store", [wanted.spec!], live, ListPinsResponse.fromPartial({ pins, uses: [{ volume: used }] }));
 }
@@ -31,14 +45,15 @@ const built = (stack: string, env: string) => service(stack, { image: `registry.
 
 for (const [what, found, names] of [
   ["a stack that was removed", find(["shop_data"], []), ["shop"]],
-  ["one with another version", find(["shop_data"], [service("shop", { image: "postgres:16" })]), ["shop"]],
-  ["a removed one before a deployed one", find(["blog_data", "shop_data"], [service("blog")]), ["shop", "blog"]],
-  ["none with another image", find(["shop_data"], [service("shop", { image: "redis" })]), []],
-  ["none with another service", find(["shop_data"], [service("shop", { key: "main" })]), []],
-  ["none that only has the same database", find(["wiki_data"], [service("wiki"), service("wiki", { key: "app" })]), []],
+  ["one with another version", findAfter([service("shop", { image: "postgres:16" })]), ["shop"]],
+  ["none that still runs, as beside a staging copy", find(["shop_data"], [service("shop")]), []],
+  ["only the removed one of two", find(["blog_data", "shop_data"], [service("blog")]), ["shop"]],
+  ["none with another image", findAfter([service("shop", { image: "redis" })]), []],
+  ["none with another service", findAfter([service("shop", { key: "main" })]), []],
+  ["none that only has the same database", findAfter([service("shop"), service("shop", { key: "app" })]), []],
   ["no other application that was removed", find(["shop_data"], [], service("store", { image: "mysql" })), []],
-  ["one that is built alike", find(["shop_data"], [built("shop", "A=1")], built("store", "A=2")), ["shop"]],
-  ["none that is built otherwise", find(["shop_data"], [built("shop", "A=1")], built("store", "B=1")), []],
+  ["one that is built alike", findAfter([built("shop", "A=1")], ["shop_data"], [], built("store", "A=2")), ["shop"]],
+  ["none that is built otherwise", findAfter([built("shop", "A=1")], ["shop_data"], [], built("store", "B=1")), []],
   ["none with other volumes", find(["shop_uploads", "data"], []), []],
   ["none whose volume another service uses", find(["shop_data"], [], service("store"), "shop_data"), []],
   ["none if it has its own data", find(["shop_data", "store_data"], []), []],
