@@ -6,15 +6,17 @@ import {
   type DeploymentPlan,
   Deployment_State as State,
 } from "../../api/generated/tswarm/v1/deployments.js";
-import { ReleasesService } from "../../api/generated/tswarm/v1/releases.js";
+import { ServiceRollback_Action as Action, ReleasesService } from "../../api/generated/tswarm/v1/releases.js";
 import { authorText } from "../../model/history/author.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import { changesServices } from "../../model/stacks/deployments.js";
 import { isStopped } from "../../model/stacks/handover-stop.js";
+import { lastWorking } from "../../model/stacks/releases.js";
 import { isStoppedByUser } from "../../model/stacks/user-stop.js";
 import { withArticle } from "../../model/status/update-wording.js";
 import type { Connection } from "../../operations/connection.js";
 import { unlessFailed } from "../../operations/failure.js";
+import { planRollback } from "../../operations/history/releases.js";
 import { listServices, listTasks, serviceName } from "../../operations/objects.js";
 import { deployInClient } from "../../rollout/deploy-in-client.js";
 import type { DeploymentSettings } from "../../rollout/plan/deployment-plan.js";
@@ -204,11 +206,14 @@ async function failureOf(
     const before = plan.services.find(({ name }) => name === serviceName(service))?.before;
     return !isRolledBack(service) && !isDeepStrictEqual(service.spec, before?.spec);
   };
+  const working = lastWorking(releases?.releases ?? []);
+  const rollback = working ? await unlessFailed(planRollback(connection, stack, working)) : undefined;
   return failureError({
     deployment,
     cause,
     // Without the services, one that still has the new settings would be said to have rolled back.
     releases: services && releases,
+    rollbackChanges: rollback?.services.some(({ action }) => action !== Action.KEEP && action !== Action.SKIP),
     hasTask: Boolean(tasks?.length),
     expectsUndo: plan.rollsBack,
     withNewSettings: services?.filter(hasNewSettings).map(serviceName) ?? [],

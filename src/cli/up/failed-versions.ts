@@ -1,6 +1,6 @@
 /** Warns before stopped services start with the version of a failed release. */
 import { ReleasesService, Release_State as State } from "../../api/generated/tswarm/v1/releases.js";
-import { lastWorking } from "../../model/stacks/releases.js";
+import { isFoundRelease, lastWorking, releaseName } from "../../model/stacks/releases.js";
 import { tsctl } from "../../model/text/shell-quote.js";
 import { unlessFailed } from "../../operations/failure.js";
 import { serviceName } from "../../operations/objects.js";
@@ -15,7 +15,10 @@ export async function failedVersionWarnings(
   const { releases = [], running } = answer ?? {};
   const good = lastWorking(releases);
   const rollback = tsctl(`stack rollback --to ${good}`, stack);
-  const advice = good === undefined ? "" : `; to return the stack to release ${good}, run "${rollback}"`;
+  const advice =
+    good === undefined
+      ? ""
+      : `; to return the stack to ${releaseName(good, isFoundRelease(releases, good))}, run "${rollback}"`;
   return stopped.flatMap(({ name, live }) => {
     const numbers = running?.entries.find(({ service }) => service === serviceName(live!))?.numbers;
     const failed = releases.find(({ number, state }) => state === State.FAILED && numbers?.includes(number));

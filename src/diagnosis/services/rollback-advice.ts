@@ -13,7 +13,7 @@ import { storedResults } from "../../model/ingress/check-results.js";
 import { isSameTask } from "../../model/task-meaning.js";
 import { isPaused, previousVersion } from "../../model/updates/last-converged.js";
 import { hasRunWell } from "../../model/updates/ran-well.js";
-import { hasRecentUpdate } from "../../model/updates/recent-update.js";
+import { hasOtherPreviousTask, hasRecentUpdate } from "../../model/updates/recent-update.js";
 import { rerunsSchemaMigration } from "../../model/updates/rollback-target.js";
 import { createdMs, serviceName } from "../../operations/objects.js";
 import { type ServiceCase, type ServiceProblem, wantedTasksOf } from "../facts.js";
@@ -78,14 +78,12 @@ export function rollBackForCheck(serviceCase: ServiceCase, { task, result }: Tas
 
 /** @returns undefined when the tasks had no recent update, the earlier image is lost, or a migration would run again */
 function undoCommand({ snapshot, service, nowMs }: ServiceCase): NextStep | undefined {
-  const { previousSpec, spec, updateStatus } = service;
+  const { previousSpec, updateStatus } = service;
   if (!previousSpec || !updateStatus || updateStatus.state >= UpdateState.ROLLBACK_STARTED) return undefined;
   if (!hasRecentUpdate(service, nowMs)) return undefined;
   const tasks = snapshot.tasksByService.get(service.id) ?? [];
   if (rerunsSchemaMigration(previousVersion(service), service, tasks, false)) return undefined;
   const digests = clusterImagesOfTask(previousSpec.task).map(clusterDigest);
   if (snapshot.images?.some(({ digest, isLost }) => isLost && digests.includes(digest))) return undefined;
-  // A forced restart has changed nothing that could be undone.
-  const before = previousSpec.task && { ...previousSpec.task, forceUpdate: spec?.task?.forceUpdate ?? 0 };
-  return isSameTask(before, spec?.task) ? undefined : { verb: "rollback", service: serviceName(service) };
+  return hasOtherPreviousTask(service) ? { verb: "rollback", service: serviceName(service) } : undefined;
 }

@@ -13,7 +13,7 @@ import { createdMs, serviceName } from "../../operations/objects.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
 import { type Problem, problemAbout } from "../problem.js";
 import { namedSubject, serviceSubject, tsctl } from "../wording.js";
-import { deployCommand, deploymentsOf, rollbackCommand, servicesOfStack, wayBackNotes } from "./stacks.js";
+import { deployCommand, deploymentsOf, rollbackCommand, servicesOfStack, targetName, wayBackNotes } from "./stacks.js";
 
 /** A deployment that a client carries out itself counts as running for this long. */
 const CLIENT_MS = 10 * 60_000;
@@ -34,7 +34,7 @@ export function releaseProblems(snapshot: ClusterSnapshot, nowMs: number): reado
     const cause = [
       `its deployment${author ? ` by ${authorText(author)}` : ""} ${ENDS[state] ?? "was started by a tsctl command that has not finished it"}`,
       `the release was applied to ${nameList(ahead)}, but was not completed for ${nameList(behind)}`,
-      `deploy a version that works${canGoBack ? `, or return to release ${wayBack.release}` : ""}`,
+      `deploy a version that works${canGoBack ? `, or return to ${targetName(wayBack)}` : ""}`,
       ...wayBackNotes(stack, wayBack),
     ];
     return {

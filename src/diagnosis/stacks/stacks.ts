@@ -4,6 +4,7 @@ import type { ListDeploymentsResponse_Entry as Entry, WayBack } from "../../api/
 import { stackOf } from "../../model/labels/stack-labels.js";
 import { hasComposeMeaning } from "../../model/stacks/compose-meaning.js";
 import { isOver } from "../../model/stacks/deployments.js";
+import { releaseName } from "../../model/stacks/releases.js";
 import { nameList } from "../../operations/name-list.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
 import { tsctl } from "../wording.js";
@@ -35,7 +36,7 @@ export function wayBackOf({ deployments }: ClusterSnapshot, stack: string): WayB
 export function schemaMigrationNotes(wayBack: WayBack | undefined): readonly string[] {
   if (!wayBack?.migrations.length) return [];
   return [
-    `a migration of ${nameList(wayBack.migrations)} has run since release ${wayBack.release}, and a rollback does not undo the migration's changes to the data`,
+    `a migration of ${nameList(wayBack.migrations)} has run since ${targetName(wayBack)}, and a rollback does not undo the migration's changes to the data`,
   ];
 }
 
@@ -43,7 +44,11 @@ export function schemaMigrationNotes(wayBack: WayBack | undefined): readonly str
 export function wayBackNotes(stack: string, wayBack: WayBack | undefined): readonly string[] {
   if (!wayBack?.refusal) return schemaMigrationNotes(wayBack);
   const command = tsctl(`stack rollback --dry-run --to ${wayBack.release}`, stack);
-  return [`a rollback to release ${wayBack.release} is not possible now, and "${command}" shows why`];
+  return [`a rollback to ${targetName(wayBack)} is not possible now, and "${command}" shows why`];
+}
+
+export function targetName({ release, isFound }: WayBack): string {
+  return releaseName(release, isFound);
 }
 
 export function rollbackCommand(stack: string, { needsTarget, release }: WayBack): string {

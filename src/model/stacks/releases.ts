@@ -21,6 +21,15 @@ export function isGood({ state }: Pick<Release, "state">): boolean {
   return state === State.DEPLOYED || state === State.DETACHED || state === State.FOUND;
 }
 
+/** Nobody has deployed a found release, so messages describe it by the deployment that found it. */
+export function releaseName(number: number, isFound: boolean | undefined): string {
+  return isFound ? `the version from before release ${number + 1}` : `release ${number}`;
+}
+
+export function isFoundRelease(releases: readonly Release[], number: number): boolean {
+  return releases.some((one) => one.number === number && one.state === State.FOUND);
+}
+
 export function hasConverged(release: Release): boolean {
   return isGood(release) && !release.doubt;
 }

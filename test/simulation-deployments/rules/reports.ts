@@ -53,7 +53,9 @@ function claimOf(output: string, service: string): Claim | undefined {
   for (const line of output.slice(output.lastIndexOf("\ntsctl: ")).split("\n")) {
     const [, names, text] = RELEASE_LINE.exec(line) ?? [];
     if (!text || (names !== undefined && !names.split(", ").some((name) => name.endsWith(`_${service}`)))) continue;
-    const releases = text.match(/\d+/g)?.map(Number) ?? [];
+    // What a deployment has found is recorded as the release before its own.
+    const numbers = text.matchAll(/(version from before release )?(\d+)/g);
+    const releases = Array.from(numbers, ([, isFound, number]) => Number(number) - (isFound ? 1 : 0));
     return { releases, hasOther: NO_RELEASE.test(text), isDown: line.includes("no running task") };
   }
   return undefined;

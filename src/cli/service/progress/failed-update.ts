@@ -5,6 +5,7 @@ import { readUpdate, type UpdateReport } from "../../../model/status/update-repo
 import type { FindTask } from "../../../model/status/update-wording.js";
 import type { Hint } from "../../../model/text/message-parts.js";
 import { NO_PASSING_TASK } from "../../../model/updates/awaited-checks.js";
+import { hasOtherPreviousTask } from "../../../model/updates/recent-update.js";
 import type { Connection } from "../../../operations/connection.js";
 import { endedUpdate } from "../../../operations/convergence/assess.js";
 import type { ServiceView } from "../../../operations/convergence/view.js";
@@ -48,7 +49,7 @@ export class FailedUpdate {
     const task = findTask(taskId);
     const log = task ? errorExcerpt(await lastLines(connection, taskId, READ_LOG_LINES, now), SHOWN_LOG_LINES) : [];
     const [name, job] = [serviceName(service), stepJobOf(report?.cause)];
-    const canRollBack = failure.kind === "update-paused" && service.previousSpec !== undefined;
+    const canRollBack = failure.kind === "update-paused" && hasOtherPreviousTask(service);
     const rollBack = `tsctl service rollback ${name}`;
     const hints: (Hint | false)[] = [
       log.length > 0 && ["To see the whole log", `tsctl service logs ${taskId}`],

@@ -4,7 +4,7 @@ import type { ListReleasesResponse } from "../../../api/generated/tswarm/v1/rele
 import { FORBIDDEN } from "../../../model/ingress/check-results.js";
 import { routeLabel } from "../../../model/ingress/http-routes.js";
 import { isFullyUndone, undoOutcome } from "../../../model/stacks/deployments.js";
-import { hasConverged, lastWorking } from "../../../model/stacks/releases.js";
+import { hasConverged, isFoundRelease, lastWorking, releaseName } from "../../../model/stacks/releases.js";
 import { NO_CONNECTIONS, readUpdateFailure } from "../../../model/status/update-report.js";
 import { withArticle } from "../../../model/status/update-wording.js";
 import { clausesOf, type Hint, hintOf, isAdvice } from "../../../model/text/message-parts.js";
@@ -29,6 +29,8 @@ export interface FailedDeployment {
   readonly cause: FailureCause;
   /** Undefined where the managers do not tell. */
   readonly releases: ListReleasesResponse | undefined;
+  /** Whether a rollback to the last working release would change a service. Undefined where the managers do not tell. */
+  readonly rollbackChanges?: boolean | undefined;
   /** Whether a task that has failed still has its log. */
   readonly hasTask: boolean;
   /** Whether the user expects a rollback after a failure. */
@@ -158,7 +160,7 @@ function stateLines(failed: FailedDeployment): readonly string[] {
     ];
   }
   return stateList([
-    ...serviceStates(deployment, started, alteredServices(failed)),
+    ...serviceStates(deployment, started, alteredServices(failed), releases.releases),
     ...stopped.map((service) => ({ service, predicate: STOPPED })),
     ...removed.map((service) => ({ service, predicate: REMOVED })),
   ]);
@@ -169,7 +171,7 @@ function earlierReleaseLines(failed: FailedDeployment, all: string, number: numb
   const { release } = failed.deployment;
   // A release also records the services as other clients have made them, and an undo returns to those.
   if (number > 0 && number === release) return [`${all} run the same versions as before release ${release}.`];
-  const version = releasesText([number]);
+  const version = releasesText([number], failed.releases!.releases);
   const back = wayBack(failed);
   if (!back?.isRunning) return [...ownRollbackLines(failed), `${all} run ${version}.`];
   // The advice to roll back to the running release would seem pointless without an explanation.
@@ -180,7 +182,7 @@ function earlierReleaseLines(failed: FailedDeployment, all: string, number: numb
     `The running tasks are still those of ${version}.`,
     `However, the ${servicesText(altered)} ${is} already set to the new version, so ${its} next task would start with that version.`,
   ];
-  const ofMissing = `However, the ${servicesText(missing)} of release ${back.release} ${missing.length > 1 ? "were" : "was"} removed, and a rollback would create ${missing.length > 1 ? "them" : "it"} again.`;
+  const ofMissing = `However, the ${servicesText(missing)} of ${nameOf(failed, back.release)} ${missing.length > 1 ? "were" : "was"} removed, and a rollback would create ${missing.length > 1 ? "them" : "it"} again.`;
   return [
     ...(altered.length > 0 ? ofSettings : [`${all} run ${version}.`]),
     ...(missing.length > 0 ? [ofMissing] : []),
@@ -217,7 +219,8 @@ function earlierFailureLines(failed: FailedDeployment): readonly string[] {
   if (!back) return [];
   const running = new Set(failed.releases?.running?.entries.flatMap(({ numbers }) => numbers));
   const passed = [...running].filter((number) => number > back.release && number < failed.deployment.release);
-  return passed.length > 0 ? [`The earlier ${releasesText(passed.sort((a, b) => a - b))} did not succeed either.`] : [];
+  const deployed = passed.filter((number) => !isFoundRelease(failed.releases!.releases, number)).sort((a, b) => a - b);
+  return deployed.length > 0 ? [`The earlier ${releasesText(deployed, [])} did not succeed either.`] : [];
 }
 
 /** Says what a rollback by hand does to the services that the automatic one has spared. */
@@ -248,7 +251,7 @@ function wayBack(failed: FailedDeployment): { release: number; isRunning: boolea
   const { state, kept, restores, failure } = deployment;
   const release = lastWorking(releases?.releases ?? []);
   // A rollback would also take back the newer deployment, which may work.
-  if (state === State.SUPERSEDED) return undefined;
+  if (state === State.SUPERSEDED || failed.rollbackChanges === false) return undefined;
   // A migration that stays is no reason, since no rollback undoes it.
   if (release === undefined || (state === State.ROLLED_BACK && !kept) || restores || failure!.isOld) return undefined;
   // Tasks can all be at the earlier release while their services store the settings of the failed one.
@@ -256,6 +259,10 @@ function wayBack(failed: FailedDeployment): { release: number; isRunning: boolea
   const isRunning = started?.every(({ numbers }) => numbers.length === 1 && numbers[0] === release) === true;
   const isAlreadyBack = alteredServices(failed).length === 0 && missingServices(failed, release).length === 0;
   return isRunning && (isAlreadyBack || hasUndoFailedMidway(deployment)) ? undefined : { release, isRunning };
+}
+
+function nameOf({ releases }: FailedDeployment, release: number): string {
+  return releaseName(release, isFoundRelease(releases?.releases ?? [], release));
 }
 
 /** Explains a way back that passes over newer releases; empty otherwise. */
@@ -277,7 +284,7 @@ function hintsOf(failed: FailedDeployment): DetailedError["hints"] {
     failure!.isOld && ["To try it again", `tsctl service update --force ${failure!.service}`],
     (!isFullyUndone(deployment) || isAnyDown) && ["To see what is wrong", `tsctl why ${stack}`],
     back !== undefined && [
-      `To roll back${anyway} to release ${back.release}${whyThatRelease(failed, back.release)}`,
+      `To roll back${anyway} to ${nameOf(failed, back.release)}${whyThatRelease(failed, back.release)}`,
       `tsctl stack rollback --to ${back.release} ${stack}`,
     ],
   ];

@@ -1,6 +1,7 @@
 /** Says what a failed deployment has done to each service, and which release the service runs. This module is pure. */
 import { type Deployment, Deployment_State as State } from "../../../api/generated/tswarm/v1/deployments.js";
-import type { RunningReleases_Entry as Entry } from "../../../api/generated/tswarm/v1/releases.js";
+import type { RunningReleases_Entry as Entry, Release } from "../../../api/generated/tswarm/v1/releases.js";
+import { isFoundRelease, releaseName } from "../../../model/stacks/releases.js";
 import { readUpdateFailure } from "../../../model/status/update-report.js";
 import { firstFew } from "../../../model/text/format.js";
 
@@ -44,6 +45,7 @@ export function serviceStates(
   deployment: Deployment,
   entries: readonly Entry[],
   altered: readonly string[],
+  releases: readonly Release[],
 ): readonly ServiceState[] {
   const changed = changedServices(deployment);
   const rank = ({ service }: Entry): number =>
@@ -57,7 +59,7 @@ export function serviceStates(
       service: entry.service,
       predicate: entry.isDown
         ? whileDown(entry)
-        : describe(deployment, entry, changed.includes(entry.service), altered.includes(entry.service)),
+        : describe(deployment, releases, entry, changed.includes(entry.service), altered.includes(entry.service)),
     }));
 }
 
@@ -81,11 +83,12 @@ export function serviceList(services: readonly string[]): string {
   return firstFew(services.toSorted(), MAX_NAMED_SERVICES);
 }
 
-export function releasesText(numbers: readonly number[]): string {
-  const known = numbers.filter((number) => number > 0);
+export function releasesText(numbers: readonly number[], releases: readonly Release[]): string {
+  const found = numbers.filter((number) => isFoundRelease(releases, number));
+  const known = numbers.filter((number) => number > 0 && !found.includes(number));
   const ofReleases = known.length > 0 ? [`release${known.length > 1 ? "s" : ""} ${known.join(" and ")}`] : [];
-  const ofOthers = known.length < numbers.length ? ["a version that belongs to no release"] : [];
-  return [...ofReleases, ...ofOthers].join(" and ");
+  const ofOthers = numbers.includes(0) ? ["a version that belongs to no release"] : [];
+  return [...ofReleases, ...found.map((number) => releaseName(number, true)), ...ofOthers].join(" and ");
 }
 
 function wasUpdated({ changes }: Deployment, service: string): boolean {
@@ -96,29 +99,28 @@ function namesOf(states: readonly ServiceState[]): readonly string[] {
   return states.map(({ service }) => service);
 }
 
-function mixText(numbers: readonly number[]): string {
-  return `${numbers.length > 1 ? "a mix of " : ""}${releasesText(numbers)}`;
+function mixText(numbers: readonly number[], releases: readonly Release[]): string {
+  return `${numbers.length > 1 ? "a mix of " : ""}${releasesText(numbers, releases)}`;
 }
 
-function running(participle: string, numbers: readonly number[]): Predicate {
-  return [`was ${participle}, and runs ${mixText(numbers)}`, `were ${participle}, and run ${mixText(numbers)}`];
+function running(participle: string, versions: string): Predicate {
+  return [`was ${participle}, and runs ${versions}`, `were ${participle}, and run ${versions}`];
 }
 
 function afterRelease(
   deployment: Deployment,
+  releases: readonly Release[],
   { service, numbers }: Entry,
   isChanged: boolean,
   isAltered: boolean,
 ): Predicate {
   const { release, state, failure, undoChanges } = deployment;
+  const versions = mixText(numbers, releases);
   const hasFailed = service === failure?.service;
   const hasNew = release > 0 && numbers.includes(release);
   const isWrittenBack = undoChanges.some(({ kind, name }) => kind === "service" && name === service);
   if (hasNew && isWrittenBack && state === State.INTERRUPTED)
-    return [
-      `is being rolled back, and still runs ${mixText(numbers)}`,
-      `are being rolled back, and still run ${mixText(numbers)}`,
-    ];
+    return [`is being rolled back, and still runs ${versions}`, `are being rolled back, and still run ${versions}`];
   if (hasNew && numbers.length === 1) {
     // A job that has failed, or a server that nobody can reach, does not count as down.
     if (hasFailed) return [`is left at the failed release ${release}`, `are left at the failed release ${release}`];
@@ -126,26 +128,30 @@ function afterRelease(
     const version = isChanged ? `the new release ${release}` : `the same version as before release ${release}`;
     return [`runs ${version}`, `run ${version}`];
   }
-  if (!isChanged) return running(NOT_CHANGED, numbers);
-  if (hasNew) return running(state === State.ROLLED_BACK ? "partly rolled back" : "partly updated", numbers);
+  if (!isChanged) return running(NOT_CHANGED, versions);
+  if (hasNew) return running(state === State.ROLLED_BACK ? "partly rolled back" : "partly updated", versions);
   const isUndone = isWrittenBack || (hasFailed && readUpdateFailure(failure).kind === "rolled-back");
-  if (isUndone) return running("rolled back", numbers);
+  if (isUndone) return running("rolled back", versions);
   // The service has begun a rollback by itself, which may not have finished.
   if (!isAltered)
     return [
-      `is back on its earlier settings, and runs ${mixText(numbers)}`,
-      `are back on their earlier settings, and run ${mixText(numbers)}`,
+      `is back on its earlier settings, and runs ${versions}`,
+      `are back on their earlier settings, and run ${versions}`,
     ];
-  return [
-    `was given new settings, but still runs ${mixText(numbers)}`,
-    `were given new settings, but still run ${mixText(numbers)}`,
-  ];
+  return [`was given new settings, but still runs ${versions}`, `were given new settings, but still run ${versions}`];
 }
 
 /** The number under which a rollback by hand is recorded would only confuse, so it is shown as the restored one. */
-function afterManualRollback({ release, restores }: Deployment, { numbers }: Entry, isChanged: boolean): Predicate {
+function afterManualRollback(
+  { release, restores }: Deployment,
+  releases: readonly Release[],
+  { numbers }: Entry,
+  isChanged: boolean,
+): Predicate {
   const shown = [...new Set(numbers.map((number) => (number > 0 && number === release ? restores : number)))];
   if (isChanged && shown.includes(restores))
-    return running(shown.length > 1 ? "partly rolled back" : "rolled back", shown);
-  return numbers.includes(release) || shown.includes(restores) ? UNCHANGED : running("not rolled back", shown);
+    return running(shown.length > 1 ? "partly rolled back" : "rolled back", mixText(shown, releases));
+  return numbers.includes(release) || shown.includes(restores)
+    ? UNCHANGED
+    : running("not rolled back", mixText(shown, releases));
 }

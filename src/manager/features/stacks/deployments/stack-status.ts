@@ -11,6 +11,7 @@ import type { Release } from "../../../../api/generated/tswarm/v1/releases.js";
 import { compareTimes } from "../../../../api/time.js";
 import { isOver } from "../../../../model/stacks/deployments.js";
 import { isStopped } from "../../../../model/stacks/handover-stop.js";
+import { isFoundRelease } from "../../../../model/stacks/releases.js";
 import { stateOf } from "../../../../model/task-states.js";
 import { hasRecentUpdate } from "../../../../model/updates/recent-update.js";
 import type { StoreReader } from "../../../../store/tables.js";
@@ -71,6 +72,7 @@ function wayBack(read: StoreReader, services: readonly Service[], releases: read
       ? []
       : [...changed].filter((one) => !isSchemaMigration(one)).map(serviceName),
     migrations: services.filter(ranSchemaMigration).map(serviceName),
+    isFound: isFoundRelease(releases, target.number) || undefined,
     needsTarget: undoneRelease(read, target.stack) && true,
   };
 }
