@@ -99,6 +99,7 @@ async function deploy(side: number, stack: string, version: number, replicas: nu
     socket,
     "stack",
     "deploy",
+    "--verify=1s",
     "-c",
     file,
     stack,
@@ -126,7 +127,7 @@ async function deployments(): Promise<readonly Figure[]> {
     const [now, before] = seconds;
     figures.push(
       {
-        what: `stack deploy, ${replicas} × ${order}, s`,
+        what: `stack deploy --verify 1s, ${replicas} × ${order}, s`,
         value: spread(now),
         beside: `${spread(before)} without checks`,
       },

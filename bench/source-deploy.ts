@@ -11,7 +11,7 @@ import { printFigures, spread } from "./table.js";
 const UPDATES = Number(process.argv[2] ?? 3);
 const IMAGE_MB = Number(process.argv[3] ?? 500);
 const HOSTS = ["host1", "host2", "host3"];
-const DEPLOY = "tsctl stack deploy --build -c compose.yaml shop";
+const DEPLOY = "tsctl stack deploy --build --verify 1s -c compose.yaml shop";
 
 const bed = await DeveloperCluster.start({ tag: `sd${process.pid % 10_000}`, hosts: HOSTS, timeoutMs: 120_000 });
 const { cluster } = bed;

@@ -20,7 +20,7 @@ const SIZES = (process.env.STACK_SIZES ?? "3,100,1000").split(",").map(Number);
 /** A thousand tasks on one host would take minutes, and measure the host. */
 const MAX_TASKS = Number(process.env.STACK_TASKS ?? 100);
 const PAIRS = Number(process.env.STACK_PAIRS ?? 6);
-/** The default of --verify. */
+/** Both versions get this time for --verify, since their defaults differ. */
 const VERIFY_MS = 1000;
 
 async function startCluster(tag: string, build?: string): Promise<Cluster> {
@@ -96,7 +96,7 @@ async function deploy(cluster: Cluster, size: number): Promise<Run> {
     JSON.stringify({ services: Object.fromEntries(services), networks: Object.fromEntries(networks) }),
   );
   const startedMs = Date.now();
-  await cluster.controlMeanwhile(["stack", "deploy", "--quiet", "-c", file, "shop"]);
+  await cluster.controlMeanwhile(["stack", "deploy", "--quiet", `--verify=${VERIFY_MS}ms`, "-c", file, "shop"]);
   const returnedMs = Date.now();
   const lastMs = await lastTaskRanMs(cluster);
   await cluster.controlMeanwhile(["stack", "rm", "shop"]);

@@ -220,9 +220,9 @@ const FEATURES: readonly Folder[] = [
     reason: "the undo of a deployment replaces no value",
   },
   {
-    folder: "features/ingress/checks/feature.ts",
-    imports: `${CORE} ingress deployments/records.ts`,
-    reason: "a new task has to answer as its route did before the running deployment",
+    folder: "features/ingress/checks/feature.ts features/ingress/checks/strictness.ts",
+    imports: `${CORE} ingress history deployments/records.ts`,
+    reason: "a new task has to answer as its route did before the release",
   },
   {
     folder: "features/storage/volumes features/storage/backups features/tasks/pre-start",

@@ -36,7 +36,7 @@ import { childRunning, killIfThere, taskProcesses } from "./host-processes.js";
 import { NodeClient } from "./node-client.js";
 import { type PollOptions, until } from "./poll.js";
 import { BUILD, DAEMON, programsOf } from "./programs.js";
-import { type Outcome, type Request, tsctlMeanwhile, tsctlNow } from "./tsctl.js";
+import { type Outcome, type Request, tsctlMeanwhile, tsctlNow, withBriefWatch } from "./tsctl.js";
 
 interface Daemon {
   readonly host: FabricHost;
@@ -361,7 +361,7 @@ export class Cluster {
 
   /** As {@link control}, without blocking this thread. @param signal ends the command */
   async controlMeanwhile(args: readonly string[], host = this.managers[0]!, signal?: AbortSignal): Promise<string> {
-    const command = [CONTROL, "-s", this.socketOf(host), ...args];
+    const command = [CONTROL, "-s", this.socketOf(host), ...withBriefWatch(args)];
     return (await promisify(execFile)(process.execPath, command, { signal })).stdout;
   }
 

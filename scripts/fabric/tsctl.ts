@@ -20,11 +20,21 @@ export interface Request {
   readonly isOutputScreen?: boolean;
 }
 
+/**
+ * Lets `stack deploy` watch its new tasks for one second instead of 15, unless the command line names a time. The
+ * simulations of test/simulation-deployments/releases test the whole watch, in virtual time.
+ */
+export function withBriefWatch(args: readonly string[]): readonly string[] {
+  const at = args.findIndex((word, index) => word === "deploy" && args[index - 1] === "stack");
+  if (at < 0 || args.some((word) => word.startsWith("--verify"))) return args;
+  return args.toSpliced(at + 1, 0, "--verify=1s");
+}
+
 /** Runs a command line in this thread, without a terminal and with an empty standard input. */
 export async function runTsctl({ args, env, columns, isOutputScreen = false }: Request): Promise<Outcome> {
   const output: Uint8Array[] = [];
   const error: Uint8Array[] = [];
-  const status = await runCommandLine(args, {
+  const status = await runCommandLine(withBriefWatch(args), {
     write: (text) => void output.push(Buffer.from(text)),
     writeError: (text) => void error.push(Buffer.from(withoutSecrets(text))),
     pass: async (bytes, to) => void (to === "output" ? output : error).push(Buffer.from(bytes)),

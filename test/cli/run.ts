@@ -2,7 +2,7 @@
 import { spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import type { ExecutionContext } from "ava";
-import { type Outcome, runTsctl } from "../../scripts/fabric/tsctl.js";
+import { type Outcome, runTsctl, withBriefWatch } from "../../scripts/fabric/tsctl.js";
 import { Semaphore } from "../../src/agent/concurrency.js";
 import type { Peer } from "./peer.js";
 
@@ -35,7 +35,7 @@ export function start(
   env: Readonly<Record<string, string>> = {},
   { uid, input, cwd }: StartOptions = {},
 ): Running {
-  const child = spawn(process.execPath, [MAIN, ...args], {
+  const child = spawn(process.execPath, [MAIN, ...withBriefWatch(args)], {
     env: { PATH: process.env.PATH, ...env },
     stdio: ["pipe", "pipe", "pipe"],
     cwd,

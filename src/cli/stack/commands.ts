@@ -9,7 +9,7 @@ export const STACK_GROUP: GroupEntry = {
       usage: "deploy [stack]",
       aliases: ["up"],
       summary: "Deploy a new stack or update an existing stack",
-      load: async () => (await import("./deploy.js")).STACK_DEPLOY_COMMAND,
+      load: async () => (await import("./deploy-command.js")).STACK_DEPLOY_COMMAND,
     },
     {
       usage: "diff [stack]",

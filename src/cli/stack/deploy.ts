@@ -1,4 +1,4 @@
-/** Implements `tsctl stack deploy STACK`. */
+/** The steps of a deployment that `tsctl stack deploy` and `tsctl up` share. */
 
 import type { Command } from "commander";
 import type { DeploymentPlan } from "../../api/generated/tswarm/v1/deployments.js";
@@ -15,32 +15,23 @@ import { createObjects } from "../../stacks/deploy/create-objects.js";
 import { leftByUndo, switchedMounts } from "../../stacks/deploy/data-left-behind.js";
 import { type NewRight, newRights, rightsTexts } from "../../stacks/deploy/new-rights.js";
 import { addBudgetFlag } from "../budget-flag.js";
-import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, ExitCode, UsageError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
-import type { Action, Invocation } from "../invocation.js";
+import type { Invocation } from "../invocation.js";
 import { warnOfDeployment } from "../member-warnings.js";
 import { printWarnings } from "../render/warnings.js";
-import { addWaitFlags } from "../service/progress/wait.js";
 import { markAnswers } from "../short-help.js";
 import { watchLeftFiles } from "../up/left-files.js";
 import { reportAddresses } from "./addresses/report.js";
 import { composeWarnings } from "./compose-warnings.js";
 import { StackDisplay } from "./display.js";
 import { ENDING_HOLDS, NO_UNDO, refuseHeldImages, settleHolds } from "./holds.js";
-import { addStackFileFlags, addStackImageFlags, type LoadedStack, planStack, readResolve, readStack } from "./load.js";
+import { type LoadedStack, planStack, readResolve } from "./load.js";
 import { driftLines, pauseLines, planSummary, rightsLines, upToDateText } from "./plan-text.js";
 import { addMessageFlag, originOf, type ReleaseSource, readSource } from "./release-origin.js";
 import { carryOut, type DeploymentOutcome, leftoversText, readSettings, withCurrentPlan } from "./run-deployment.js";
 import { watchWarnings } from "./strict.js";
 import { renamedStackWarnings, schemaLossWarnings } from "./volumes.js";
-
-const deployStack: Action = async (given) => {
-  const run = await beginDeployment(given);
-  const stack = await readStack(run.invocation);
-  const connection = await given.connect();
-  return deployLoaded(run, connection, stack, { builds: given.flags.build === true });
-};
 
 /** What `stack deploy` and `up` have read from their command line. */
 export interface DeploymentCommand {
@@ -185,39 +176,15 @@ export async function deployLoaded(
   });
 }
 
-/** Defines `tsctl stack deploy` and its flags. */
-export const STACK_DEPLOY_COMMAND: CommandDefinition = {
-  configure(command) {
-    addStackFileFlags(command);
-    addStackImageFlags(command, "deploy");
-    command
-      .option(
-        "--build",
-        "Build each service that has a build: section, using your Docker, and push the images to the cluster",
-      )
-      .option("--prune", "Remove services, networks, secrets and configs that are no longer in the files")
-      .option("--no-wait-order", "Ignore depends_on and start all services at once, as docker does");
-    addDeploymentFlags(command);
-    addWaitFlags(command);
-  },
-  helpText: `
-Examples:
-  tsctl stack deploy -c compose.yaml shop
-  tsctl stack deploy --build -c compose.yaml -m "new checkout" shop
-  tsctl stack deploy --build --images-only -c compose.yaml shop
-  tsctl stack deploy -c compose.yaml -c production.yaml --prune --rollback-on-failure shop
-  tsctl stack diff -c compose.yaml shop
-
-For a project that runs with "docker compose up", use "tsctl up".`,
-  run: deployStack,
-};
-
 /** Adds the flags that `stack deploy` and `up` share. */
 export function addDeploymentFlags(command: Command): void {
   command
     .option("--keep-images", "Copy the images from their registries into the cluster, so that nodes need no login")
     .option("--strict", "Treat warnings as errors; a warning before the rollout prevents all changes")
-    .option("--rollback-on-failure", "Roll back the whole stack if the release fails")
+    .option(
+      "--rollback-on-failure",
+      "Roll back a failed release even if it is the first, or if a pulled image has started",
+    )
     .option("--accept-overrides", "Has no effect; the settings of override files always apply")
     .option(
       "--allow-privileges",

@@ -39,7 +39,7 @@ export async function planOverlaps(
   { plan, stored }: Takeover,
 ): Promise<OverlapStage> {
   const facts = await readFacts(connection, given, Boolean(plan ?? stored));
-  // COMPAT(0.7.0): its `up --images-only` watches and undoes a release only if a service has this label.
+  // COMPAT(0.7.0): its `up --images-only` watches and undoes a release only if this label has this value.
   const services = given.services.map((one) => (isJob(one.spec) ? one : withLabels(one, { [DEFAULTS_LABEL]: "0.7" })));
   const stack = withOverlaps({ ...given, services }, facts);
   // A dry run has built nothing, so it cannot tell whether a build changes.

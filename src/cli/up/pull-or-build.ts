@@ -14,7 +14,13 @@ import { loadStack } from "../../stacks/compose/load.js";
 import { StackFileError } from "../../stacks/compose/node.js";
 import { shortList } from "../../stacks/compose/warnings.js";
 import { possiblePlatforms } from "../../stacks/deploy/build-plan.js";
-import { chooseSources, type SourceChoice, withSources } from "../../stacks/project/pull-or-build.js";
+import {
+  builtDespitePolicy,
+  chooseSources,
+  type SourceChoice,
+  withoutMarks,
+  withSources,
+} from "../../stacks/project/pull-or-build.js";
 import { planPull } from "../../stacks/project/pull-plan.js";
 import { type ImageUse, imageUses, readPulls } from "../../stacks/project/pulls.js";
 import { afterTakeover } from "../../stacks/takeover/services.js";
@@ -30,11 +36,16 @@ import { readPull } from "./pull-policy.js";
 import type { Takeover } from "./takeover.js";
 
 /** Lists the images that have a build, and that a plain `up` does not build. */
-export function imagesThatUpPulls({ request }: ImageProject): readonly string[] {
+export function imagesThatUpPulls({ request, live }: ImageProject): readonly string[] {
   // `pull` works although a build has a mistake.
   const stack = attempt(() => loadStack({ ...request, readsBuilds: true }), StackFileError);
   if (!stack) return [];
-  const facts = { pull: undefined, forcesBuild: false, withoutDockerfile: withoutDockerfile(stack) };
+  const facts = {
+    pull: undefined,
+    forcesBuild: false,
+    withoutDockerfile: withoutDockerfile(stack),
+    builtSoFar: builtDespitePolicy(stack, live),
+  };
   return chooseSources(stack, facts).flatMap(({ image, source }) => (source === "pull" ? image : []));
 }
 
@@ -68,7 +79,7 @@ export interface ImageSources {
 export async function withPullOrBuild(
   invocation: Invocation,
   connection: Connection,
-  stack: Stack,
+  given: Stack,
   live: readonly Service[],
   takeover?: Takeover,
 ): Promise<ImageSources> {
@@ -76,7 +87,9 @@ export async function withPullOrBuild(
   const flags = new FlagReader(invocation.flags);
   const pull = readPull(flags);
   const forcesBuild = flags.isSet("--build");
-  const wished = chooseSources(stack, { pull, forcesBuild, withoutDockerfile: withoutDockerfile(stack) });
+  const builtSoFar = pull === "always" ? [] : builtDespitePolicy(given, live);
+  const stack = withoutMarks(given, builtSoFar);
+  const wished = chooseSources(stack, { pull, forcesBuild, withoutDockerfile: withoutDockerfile(stack), builtSoFar });
   if (wished.length === 0) return { stack, show() {} };
   const pulling = withSources(stack, wished);
   const images = wished.map(({ image }) => image);

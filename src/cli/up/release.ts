@@ -1,5 +1,5 @@
-/** Gives a release its order, its watch and its undo. */
-import type { DeploymentPlan } from "../../api/generated/tswarm/v1/deployments.js";
+/** Gives a release of `up` or `stack deploy` its watch and its undo, and that of a project its order. */
+import type { DeploymentPlan, PlannedService } from "../../api/generated/tswarm/v1/deployments.js";
 import { changesServices } from "../../model/stacks/deployments.js";
 import { isGood } from "../../model/stacks/releases.js";
 import { hasFinished } from "../../model/stacks/runs-once.js";
@@ -7,9 +7,9 @@ import { isRunningWanted } from "../../model/task-states.js";
 import type { Connection } from "../../operations/connection.js";
 import { releasesIfAny } from "../../operations/history/releases.js";
 import { checkTasks } from "../../operations/ingress/task-checks.js";
-import { listTasks } from "../../operations/objects.js";
+import { listServices, listTasks } from "../../operations/objects.js";
 import type { StackPlan } from "../../rollout/plan/plan.js";
-import type { Stack } from "../../rollout/stack.js";
+import { STACK_LABEL, type Stack } from "../../rollout/stack.js";
 import { startsTasks } from "../../rollout/verdict/restarts.js";
 import { dependenciesOf, possibleWorkers } from "../../stacks/project/defaults/shared-code.js";
 import { printWarnings } from "../render/warnings.js";
@@ -34,12 +34,10 @@ export async function planRelease(
   const { invocation, settings } = given;
   if (stack.options?.remark) printWarnings(given.given.terminal, [stack.options.remark]);
   const mayUndo = stack.options?.rollsBack !== false && !settings.rollsBack && !settings.detach && !hasOwnEnd;
-  const undoes = mayUndo && (await hasGoodRelease(connection, stack.name));
+  const undoes = mayUndo && (await hasEarlierVersion(connection, stack.name));
   const command = undoes ? { ...given, settings: { ...settings, rollsBack: true, isDefaultUndo: true } } : given;
   const adjust: Release["adjust"] = async (deployment, plan, display) => {
-    const workers = deployment.detach ? [] : await findWorkers(connection, plan, deployment);
-    const dependencies = dependenciesOf(plan, workers);
-    const services = deployment.services.map((one) => ({ ...one, dependsOn: dependencies.get(one.key)! }));
+    const services = stack.meaning ? await withSharedCode(connection, plan, deployment) : deployment.services;
     const hasNewTasks = services.some((one) => startsTasks(one) || (one.spec && one.isResized));
     // Without a change, the deployment may still give a failed service another attempt.
     const isWatched = hasNewTasks || !changesServices(deployment);
@@ -58,8 +56,22 @@ export async function planRelease(
 }
 
 /** A first release is never removed: its logs and its data are what its user needs next. */
-async function hasGoodRelease(connection: Connection, stack: string): Promise<boolean> {
-  return (await releasesIfAny(connection, stack)).releases.some(isGood);
+async function hasEarlierVersion(connection: Connection, stack: string): Promise<boolean> {
+  const { releases } = await releasesIfAny(connection, stack);
+  if (releases.length > 0) return releases.some(isGood);
+  // Docker's client and Docker's leader record no releases, and some certificates cannot read them.
+  return (await listServices(connection, { labels: { [STACK_LABEL]: stack } })).length > 0;
+}
+
+/** Lets the services of a project that run the same code wait for each other. */
+async function withSharedCode(
+  connection: Connection,
+  plan: StackPlan,
+  deployment: DeploymentPlan,
+): Promise<readonly PlannedService[]> {
+  const workers = deployment.detach ? [] : await findWorkers(connection, plan, deployment);
+  const dependencies = dependenciesOf(plan, workers);
+  return deployment.services.map((one) => ({ ...one, dependsOn: dependencies.get(one.key)! }));
 }
 
 /** Names the services that keep running and listen on no port. A server such as php-fpm names none in its file. */

@@ -9,6 +9,7 @@ import type { RandomBytes } from "../../store/object-id.js";
 import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
+import type { Selector } from "../../store/watch-hub.js";
 import type { RecordWriter } from "../resource-records.js";
 import type { Companions } from "../scheduler/companions.js";
 import type { NodeNeeds } from "../scheduler/plugins.js";
@@ -23,6 +24,13 @@ export interface SlotVolumes {
   readonly isOrdered: boolean;
   /** The node that holds the volume of a service with one replica. */
   readonly holder: string | undefined;
+}
+
+/** Tells whose route checks fail with 403 and 404 where a page has answered. */
+export interface StrictChecks {
+  servicesIn(read: StoreReader): (service: Service) => boolean;
+  /** The records whose changes can make an unchanged service strict, or end that. */
+  readonly records: readonly Selector[];
 }
 
 export interface TaskHooks extends NodeNeeds {
@@ -51,6 +59,7 @@ export interface TaskHooks extends NodeNeeds {
   claimHostname?(tx: RecordWriter, task: Task, hooks: TaskHooks): Readonly<Record<string, string>> | undefined;
   /** Runs in the same transaction. @returns the label that says which route checks the task has to pass */
   firstCheckResults?(read: StoreReader, task: Task, node: Node): Readonly<Record<string, string>> | undefined;
+  readonly strictChecks?: StrictChecks;
   readonly binding?: VolumeBinding;
   readonly companions?: Companions;
   /** The nodes whose ports 80 and 443 are taken, and the kind of the records that decide it. */

@@ -9,7 +9,10 @@ export const MEANING_LABEL = "tswarm.stack.meaning";
 export const VARIABLES_LABEL = "tswarm.stack.variables";
 /** Services of 0.6.0 and 0.7.0 may have it. It has no effect, and goes with their next update without being a change. */
 export const OVERRIDES_LABEL = "tswarm.stack.overrides";
-/** Services of 0.7.0 may have it. Like {@link OVERRIDES_LABEL}, it has no effect and is no change. */
+/**
+ * `tsctl up` gives it to the services that are no jobs. It is no change by itself. A service without it may be of 0.6.0,
+ * which built its image whatever its pull_policy said.
+ */
 export const DEFAULTS_LABEL = "tswarm.stack.defaults";
 /** The record of a project of 0.7.0 may have it. It has no effect. */
 export const RECORDED_DEFAULTS_LABEL = "com.tswarm.project-defaults";

@@ -15,7 +15,7 @@ import { readDependencies, readImage } from "./service.js";
 import { VariableError, type WhenUnset } from "./variables.js";
 import { ComposeWarnings } from "./warnings.js";
 
-export interface ImagesOfStack {
+export interface ImagesOfStack extends Pick<Stack, "options"> {
   readonly name: string;
   readonly services: readonly ImagesOfService[];
   readonly warnings: readonly string[];
@@ -63,9 +63,8 @@ export function loadImages(given: StackRequest): ImagesOfStack {
     };
   });
   const options = readProjectOptions(files.root, notes);
-  const withMeaning = (stack: Stack): Stack =>
-    withImageKeys({ ...stack, ...options, meaning }, files.root, { names, notes });
-  return { name: names.stack, services, warnings: notes.warnings(), ...(meaning && { withMeaning }) };
+  const withMeaning = (stack: Stack): Stack => withImageKeys({ ...stack, meaning }, files.root, { names, notes });
+  return { name: names.stack, services, ...options, warnings: notes.warnings(), ...(meaning && { withMeaning }) };
 }
 
 /**

@@ -1,6 +1,8 @@
 /** Reads what a file says about how tsctl releases its stack. */
+import { attempt } from "../../async/attempt.js";
 import type { Stack } from "../../rollout/stack.js";
 import type { Field } from "./field.js";
+import { StackFileError } from "./node.js";
 import type { ComposeWarnings } from "./warnings.js";
 
 const ROLLBACK_KEY = "x-tswarm-rollback";
@@ -28,6 +30,8 @@ export function readProjectOptions(root: Field, notes: ComposeWarnings): Pick<St
 
 /** Whether the file asks that a failed update stays. Swarm's default is `pause` too, so only the file can tell. */
 function leavesFailedUpdate(service: Field): boolean {
-  const action = service.get("deploy")?.get("update_config")?.get("failure_action")?.optionalText();
+  // With --images-only, this key may have a mistake, or need a variable that is not set.
+  const readAction = () => service.get("deploy")?.get("update_config")?.get("failure_action")?.optionalText();
+  const action = attempt(readAction, StackFileError);
   return action === "pause" || action === "continue";
 }

@@ -14,7 +14,7 @@ import { type Dependency, IMAGE_LABEL, type Stack, type StackService } from "../
 import type { ImagesOfService, ImagesOfStack } from "../compose/images-only.js";
 
 /** @throws ClientError when an image of the files has no place in the running services */
-export function withNewImages({ name, services, warnings }: ImagesOfStack, live: readonly Service[]): Stack {
+export function withNewImages({ name, services, warnings, options }: ImagesOfStack, live: readonly Service[]): Stack {
   const running = new Map(live.filter((one) => stackOf(one) === name).map((one) => [nameOf(one), one.spec]));
   const specs = new Map(services.map((one) => [one.name, running.get(one.fullName)]));
   const obstacles = services.flatMap((one) => obstacleOf(one, specs.get(one.name)) ?? []);
@@ -46,6 +46,7 @@ export function withNewImages({ name, services, warnings }: ImagesOfStack, live:
     configs: [],
     external: { networks: [], secrets: [], configs: [] },
     warnings,
+    ...(options && { options }),
   };
 }
 

@@ -1,31 +1,63 @@
 /** Which answers fail a release, and what the route's earlier answers change about that. */
-import { BUILT, configured, DEADLINE, DEADLINE_S, type File, ONE_REPLICA, routed } from "./files.js";
+import { BUILT, behindNginx, configured, DEADLINE, DEADLINE_S, type File, ONE_REPLICA, routed } from "./files.js";
 import { answering, crashing, limited, MINUTE, NEVER, SECOND, starting } from "./programs.js";
 import { scenario } from "./shop.js";
 
 const stackOf = (version: string): File => ({ services: { web: routed(configured(version)) } });
 
-scenario("401 after 200 passes in a new project", async (t, shop) => {
+scenario("401 after 200 passes", async (t, shop) => {
   await shop.given(ONE_REPLICA);
   shop.build("v2", answering(401));
   t.like(await shop.up(ONE_REPLICA), { status: 0, runs: { web: "v2" } });
 });
 
-scenario("404 after 404 passes in a new project", async (t, shop) => {
+scenario("404 after 404 passes", async (t, shop) => {
   shop.build("v1", answering(404));
   await shop.given(ONE_REPLICA);
   shop.build("v2", answering(404));
   t.like(await shop.up(ONE_REPLICA), { status: 0, runs: { web: "v2" } });
 });
 
-for (const status of [403, 404]) {
-  scenario(`${status} after 200 is a warning in a stack`, async (t, shop) => {
-    await shop.given(stackOf("v1"), "deploy");
-    shop.define("v2", answering(status));
-    const deploy = await shop.deploy(stackOf("v2"), "--rollback-on-failure");
-    t.like(deploy, { status: 0, runs: { web: "v2" } });
-    t.regex(deploy.output, new RegExp(`warning.*${status}`, "i"));
-  });
+scenario("404 after 200 fails stack deploy, and is undone", async (t, shop) => {
+  await shop.given(stackOf("v1"), "deploy");
+  shop.define("v2", answering(404));
+  t.like(await shop.deploy(stackOf("v2")), { status: 1, answer: 200, runs: { web: "v1" } });
+});
+
+scenario("403 after 200 fails stack deploy, and a lock is not lifted", async (t, shop) => {
+  await shop.given(stackOf("v1"), "deploy");
+  shop.define("v2", answering(403));
+  t.like(await shop.deploy(stackOf("v2")), { status: 1, runs: { web: "v2" } });
+});
+
+scenario("404 through an unchanged front fails stack deploy, and is undone", async (t, shop) => {
+  await shop.given(behindNginx(configured("v1")), "deploy");
+  shop.define("v2", answering(404));
+  t.like(await shop.deploy(behindNginx(configured("v2"))), { status: 1, answer: 200, runs: { php: "v1" } });
+});
+
+scenario("a 404 that stack deploy has left fails the next stack deploy too", async (t, shop) => {
+  const kept = (version: string): File => ({ ...stackOf(version), "x-tswarm-rollback": false });
+  await shop.given(kept("v1"), "deploy");
+  shop.define("v2", answering(404));
+  t.like(await shop.deploy(kept("v2")), { status: 1, runs: { web: "v2" } });
+  await shop.site.sleep(2 * MINUTE);
+  t.like(await shop.deploy(kept("v2")), { status: 1 });
+  t.like(await shop.tsctl("stack", "rollback", "-y", "shop"), { status: 0, answer: 200 });
+});
+
+for (const before of ["good", "undone"]) {
+  scenario(
+    `404 after 200 passes an update of a stack's service, also after a release that was ${before}`,
+    async (t, shop) => {
+      await shop.given(stackOf("v1"), "deploy");
+      shop.define("v2", answering(before === "good" ? 200 : 404));
+      await shop.deploy(stackOf("v2"));
+      shop.define("v3", answering(404));
+      const update = await shop.tsctl("service", "update", "--env-add", "VERSION=v3", "shop_web");
+      t.like(update, { status: 0, runs: { web: "v3" } });
+    },
+  );
 }
 
 scenario("a 403 undoes no task that already serves", async (t, shop) => {

@@ -1,6 +1,7 @@
 /** What switches the undo off, and what a rollback does after the undo. */
-import { configured, type File, ONE_REPLICA, routed } from "./files.js";
-import { answering } from "./programs.js";
+import { DEFAULTS_LABEL } from "../../../src/model/stacks/compose-meaning.js";
+import { configured, type File, ONE_REPLICA, routed, type Service, WEB } from "./files.js";
+import { answering, crashing, MINUTE, SECOND } from "./programs.js";
 import { type Shop, scenario } from "./shop.js";
 
 scenario("x-tswarm-rollback: false switches only the undo off", async (t, shop) => {
@@ -23,14 +24,60 @@ scenario("x-tswarm-defaults has no effect, and up says so without failing --stri
   t.like(await shop.up(file), { status: 1, failedVisits: 0, runs: { web: "v1" } });
 });
 
-scenario("stack deploy keeps Swarm's order, and does not watch for 15 s", async (t, shop) => {
-  const fileOf = (version: string): File => ({ services: { web: routed(configured(version)) } });
-  await shop.given(fileOf("v1"), "deploy");
-  const deploy = await shop.deploy(fileOf("v2"));
+scenario("the first up of a project of 0.6.0 replaces no task, and its next release is undone", async (t, shop) => {
+  const file = { services: { web: { ...WEB, extra_hosts: ["host.docker.internal:host-gateway"] } } };
+  await shop.given(file);
+  const [constraint] = shop.site.state.all("service")[0]!.spec!.task!.placement!.constraints;
+  const asOld = ["--label-rm", DEFAULTS_LABEL, "--update-order", "stop-first", "--constraint-rm", constraint!];
+  t.like(await shop.tsctl("service", "update", ...asOld, "shop_web"), { status: 0, started: "" });
+  const first = await shop.up(file);
+  t.like(first, { status: 0, started: "", stopped: "" });
+  t.true(first.seconds < 5, `${first.seconds} s`);
+  shop.build("v2", answering(404));
+  t.like(await shop.up(file), { status: 1, failedVisits: 0, runs: { web: "v1" } });
+});
+
+const stackOf = (version: string, service: Service = {}): File => ({
+  services: { web: routed({ ...configured(version), ...service }) },
+});
+
+scenario("stack deploy keeps Swarm's order, and watches new tasks for 15 s", async (t, shop) => {
+  await shop.given(stackOf("v1"), "deploy");
+  const deploy = await shop.deploy(stackOf("v2"));
   t.is(deploy.status, 0);
   t.true(shop.lives("web v1")[0]!.endedMs! <= shop.lives("web v2")[0]!.startedMs);
-  t.true(deploy.seconds < 15, `${deploy.seconds} s`);
+  t.true(deploy.endedMs - shop.lives("web v2")[0]!.startedMs >= 15 * SECOND);
+  const relabelled = await shop.deploy(stackOf("v2", { deploy: { labels: { team: "shop" } } }));
+  t.true(relabelled.status === 0 && relabelled.seconds < 5, `${relabelled.seconds} s`);
 });
+
+scenario("stack deploy undoes a crash during its watch, and a rollback then changes nothing", async (t, shop) => {
+  await shop.given(stackOf("v0"), "deploy");
+  await shop.given(stackOf("v1"), "deploy");
+  shop.define("v2", crashing(10 * SECOND));
+  t.like(await shop.deploy(stackOf("v2")), { status: 1, answer: 200, runs: { web: "v1" } });
+  t.like(await shop.tsctl("stack", "rollback", "-y", "shop"), { status: 0, started: "", runs: { web: "v1" } });
+});
+
+scenario("stack deploy undoes its first release of a stack that docker has deployed", async (t, shop) => {
+  const web = routed({ image: "app:1", environment: { VERSION: "v1", SERVICE: "web" } });
+  const file = shop.write("docker.yaml", JSON.stringify({ services: { web } }));
+  await shop.site.run("docker", ["stack", "deploy", "--resolve-image", "never", "-c", file, "shop"]).status;
+  await shop.site.sleep(MINUTE);
+  shop.define("v2", answering(500));
+  t.like(await shop.deploy(stackOf("v2")), { status: 1, answer: 200, runs: { web: "v1" } });
+});
+
+for (const command of ["up", "deploy"] as const) {
+  for (const action of ["pause", "continue"]) {
+    scenario(`failure_action: ${action} switches the undo of ${command} off`, async (t, shop) => {
+      const service = { deploy: { update_config: { failure_action: action } } };
+      await shop.given(stackOf("v1", service), command);
+      shop.define("v2", answering(500));
+      t.like(await shop[command](stackOf("v2", service)), { status: 1, runs: { web: "v2" } });
+    });
+  }
+}
 
 /** Deploys two good releases, and a third one that is undone. */
 async function givenUndone(shop: Shop): Promise<void> {

@@ -12,14 +12,11 @@ scenario("up undoes a fatal error behind an unchanged front", async (t, shop) =>
   t.notRegex(up.output, /has converged/);
 });
 
-for (const [flags, php, answer] of [
-  [[], "v2", 500],
-  [["--rollback-on-failure"], "v1", 200],
-] as const) {
+for (const flags of [[], ["--rollback-on-failure"]]) {
   scenario(`${["stack deploy", ...flags].join(" ")} fails for an error behind an unchanged front`, async (t, shop) => {
     await shop.given(behindNginx(configured("v1")), "deploy");
     shop.define("v2", answering(500));
-    t.like(await shop.deploy(behindNginx(configured("v2")), ...flags), { status: 1, answer, runs: { php } });
+    t.like(await shop.deploy(behindNginx(configured("v2")), ...flags), { status: 1, answer: 200, runs: { php: "v1" } });
   });
 }
 

@@ -62,7 +62,7 @@ for (const command of ["stack deploy", "service update"]) {
       await shop.given(impatient("v1"), "deploy");
       shop.define("v2", program);
       const { status, output } = await (command === "stack deploy"
-        ? shop.deploy(impatient("v2"))
+        ? shop.deploy({ ...impatient("v2"), "x-tswarm-rollback": false })
         : shop.tsctl("service", "update", "--no-resolve-image", "--env-add", "VERSION=v2", "shop_web"));
       t.is(status, 1);
       t.regex(output, cause);

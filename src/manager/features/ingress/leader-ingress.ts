@@ -42,12 +42,18 @@ export class LeaderIngress {
   constructor(options: LeaderIngressOptions) {
     this.#options = options;
     this.proxies = new ProxyFeed(options.store, options.log, () => this.routeChecks.routesChanged());
-    this.routeChecks = new LeaderChecks(options.store, () => this.proxies.table(), options.log);
+    this.routeChecks = new LeaderChecks(
+      options.store,
+      () => this.proxies.table(),
+      options.features.strictChecks,
+      options.log,
+    );
     this.#certificates = new LeaderCertificates({ ...options, proxies: this.proxies });
   }
 
   start(): void {
     this.#certificates.start();
+    this.routeChecks.start();
     this.proxies.start(this.#certificates);
   }
 

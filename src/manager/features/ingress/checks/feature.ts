@@ -18,6 +18,7 @@ import { activeDeployment } from "../../stacks/deployments/records.js";
 import { routeTable } from "../route-table.js";
 import { ingressSettings } from "../settings.js";
 import { checkRequests } from "./requests.js";
+import { STRICT_CHECKS } from "./strictness.js";
 
 const UNCHECKED = harmful("node", `the label ${HTTP_CHECK_LABEL} without a host`, "Docker asks no task for a page");
 const HOSTLESS_CHECKS = { type: "Feature", name: UNCHECKED.what } as const;
@@ -32,7 +33,7 @@ export const ROUTE_CHECKS: Feature = {
   },
   plugin: (task) =>
     taskTarget(task) !== undefined && hasHostlessCheck(task.serviceAnnotations?.labels) && HOSTLESS_CHECKS,
-  tasks: { firstCheckResults },
+  tasks: { firstCheckResults, strictChecks: STRICT_CHECKS },
 };
 
 function firstCheckResults(read: StoreReader, task: Task, node: Node): Readonly<Record<string, string>> | undefined {
@@ -40,7 +41,8 @@ function firstCheckResults(read: StoreReader, task: Task, node: Node): Readonly<
   if (!service || !isTswarmAgent(node.description)) return undefined;
   if (!ingressSettings(read).isEnabled && !hostlessCheck(service.spec)) return undefined;
   // If another service holds a route, the node's first row corrects this.
-  const requests = checkRequests([service], routeTable(read, [service]).routes).get(service.id) ?? [];
+  const { routes } = routeTable(read, [service]);
+  const requests = checkRequests([service], routes, STRICT_CHECKS.servicesIn(read)).get(service.id) ?? [];
   const others = read.find("task", "service", service.id);
   const { baseline, restores } = activeDeployment(read, stackOf(service)) ?? {};
   const label = resultsLabel(

@@ -6,6 +6,7 @@ import type { Log } from "../../../../log/log.js";
 import type { Store } from "../../../../store/store.js";
 import { Coalescer } from "../../../link/coalescer.js";
 import type { CheckLinks } from "../../../link/link-service.js";
+import type { StrictChecks } from "../../../orchestrator/task-hooks.js";
 import type { RouteTable } from "../route-table.js";
 import { ingressSettings } from "../settings.js";
 import { checkRequests } from "./requests.js";
@@ -19,15 +20,31 @@ type Requests = ReadonlyMap<string, readonly CheckRequest[]>;
 export class LeaderChecks implements CheckLinks {
   readonly #store: Store;
   readonly #table: () => Pick<RouteTable, "routes">;
+  readonly #strict: StrictChecks | undefined;
   readonly #recorder: ResultRecorder;
   readonly #refresh = new Coalescer(REFRESH_DELAY_MS, () => this.#announceChanges());
   #requests: Requests | undefined;
+  #endWatch: (() => void) | undefined;
   #onChange: (serviceId: string) => void = () => {};
 
-  constructor(store: Store, table: () => Pick<RouteTable, "routes">, log: Log = () => {}) {
+  constructor(
+    store: Store,
+    table: () => Pick<RouteTable, "routes">,
+    strict: StrictChecks | undefined,
+    log: Log = () => {},
+  ) {
     this.#store = store;
     this.#table = table;
+    this.#strict = strict;
     this.#recorder = new ResultRecorder(store, log);
+  }
+
+  start(): void {
+    this.#endWatch = this.#store.watch([{ kind: "service" }, ...(this.#strict?.records ?? [])], (events) => {
+      // A change of a service can only end its strictness.
+      const isStrict = (id: string): boolean => this.#requests?.get(id)?.[0]?.isStrict === true;
+      if (events.some(({ kind, object }) => kind !== "service" || isStrict(object.id))) this.#refresh.trigger();
+    });
   }
 
   requestsOf(serviceId: string): readonly CheckRequest[] | undefined {
@@ -48,13 +65,18 @@ export class LeaderChecks implements CheckLinks {
   }
 
   stop(): void {
+    this.#endWatch?.();
     this.#refresh.stop();
     this.#recorder.stop();
   }
 
   #read(): Requests {
     return this.#store.view((read) =>
-      checkRequests(read.all("service"), ingressSettings(read).isEnabled ? this.#table().routes : []),
+      checkRequests(
+        read.all("service"),
+        ingressSettings(read).isEnabled ? this.#table().routes : [],
+        this.#strict?.servicesIn(read),
+      ),
     );
   }
 

@@ -7,7 +7,6 @@ import { hostlessCheck } from "../../../../model/ingress/hostless-checks.js";
 import { type HttpRoute, isWildcard, serviceRouting } from "../../../../model/ingress/http-routes.js";
 import { NONE } from "../../../../model/ingress/http-settings.js";
 import { barePath, matchesPath, routeOfRequest } from "../../../../model/ingress/route-paths.js";
-import { hasComposeMeaning } from "../../../../model/stacks/compose-meaning.js";
 
 /** Every node gets the requests, so these limit their size. */
 const MAX_HOSTS = 3;
@@ -25,18 +24,22 @@ interface Candidate {
   readonly path: string;
 }
 
-/** @returns by service id; a service without checks is left out */
+/**
+ * @param isStrict tells whether 403 and 404 fail a service's checks
+ * @returns by service id; a service without checks is left out
+ */
 export function checkRequests(
   services: readonly Service[],
   routes: readonly ProxyRoute[],
+  isStrict: (service: Service) => boolean = () => false,
 ): ReadonlyMap<string, readonly CheckRequest[]> {
   const byHost = Map.groupBy(routes, ({ host }) => host);
   const all = services.map((service) => {
     const byPort = Map.groupBy(candidates(service, byHost), ({ share }) => share.target!.port);
     const hostless = hostlessCheck(service.spec);
     const requests = hostless ? [hostless] : [...byPort.values()].flatMap(choose).map((one) => requestOf(one, byHost));
-    const isStrict = hasComposeMeaning(service.spec?.annotations?.labels);
-    return [service.id, isStrict ? requests.map((one) => ({ ...one, isStrict })) : requests] as const;
+    if (requests.length === 0 || !isStrict(service)) return [service.id, requests] as const;
+    return [service.id, requests.map((one) => ({ ...one, isStrict: true }))] as const;
   });
   return new Map(all.filter(([, requests]) => requests.length > 0));
 }
