@@ -42,7 +42,7 @@ test("three services return to their earlier images and secret within 5 s beyond
   bed.write({ "compose.yaml": JSON.stringify(file), "app/Dockerfile": DOCKERFILE });
   for (const version of [1, 2]) {
     bed.write({ "app/version": `v${version} `, key: `key${version}` });
-    await bed.succeed("tsctl stack deploy --build -c compose.yaml shop");
+    await bed.succeed("tsctl stack deploy --build --verify 1s -c compose.yaml shop");
   }
 
   const urls = [8080, 8081].flatMap((port) => urlsAt(cluster, HOSTS, port));

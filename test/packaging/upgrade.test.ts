@@ -171,7 +171,7 @@ test.serial(
 
     // The first deployment raises the level, and so ends the way back.
     await first.bed.run(`echo '{ services: { idle: { image: "web:1", deploy: { replicas: 0 } } } }' >/root/compose.yaml
-    tsctl stack deploy --resolve-image never -c /root/compose.yaml idle`);
+    tsctl stack deploy --verify 1s --resolve-image never -c /root/compose.yaml idle`);
     await fails(`${DOWNGRADE} --allow-downgrade`, /level has risen to 2.*recovery from backups/);
     for (const { bed } of [second, worker]) {
       await bed.until("test -e /var/lib/swarmd/cluster-level");

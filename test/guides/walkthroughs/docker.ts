@@ -15,7 +15,7 @@ export const DOCKER: Walkthrough = {
     {
       at: "traefik:",
       file: "traefik.yml",
-      after: "tsctl stack deploy -c traefik.yml edge",
+      after: "tsctl stack deploy --verify 1s -c traefik.yml edge",
       check: "tsctl exec edge_traefik.1 curl -f --unix-socket /var/run/docker.sock http://docker/services",
     },
     {
@@ -25,7 +25,7 @@ export const DOCKER: Walkthrough = {
     {
       at: "attachable: true",
       file: "network.yml",
-      after: "tsctl stack deploy -c blog.yml -c network.yml open",
+      after: "tsctl stack deploy --verify 1s -c blog.yml -c network.yml open",
       check: "docker run --rm --network open_default alpine wget -qO- http://web",
     },
     {

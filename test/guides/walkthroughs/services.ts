@@ -25,7 +25,11 @@ export const STACKS: Walkthrough = {
     { at: "# compose.yaml", file: "compose.yaml" },
     { at: "--rollback-on-failure", check: "curl -f 127.0.0.1:8081 | grep nginx:1.28" },
     { at: "stack deploy", check: "tsctl secret inspect blog_db-password.2" },
-    { at: "depends_on", file: "order.yaml", after: "tsctl stack deploy -c compose.yaml -c order.yaml blog" },
+    {
+      at: "depends_on",
+      file: "order.yaml",
+      after: "tsctl stack deploy --verify 1s -c compose.yaml -c order.yaml blog",
+    },
     {
       at: "labels:",
       file: "mistake.yaml",
@@ -35,7 +39,7 @@ export const STACKS: Walkthrough = {
     {
       at: "x-tswarm-process",
       file: "files.yaml",
-      after: "tsctl stack deploy -c files.yaml blog",
+      after: "tsctl stack deploy --verify 1s -c files.yaml blog",
       check: "curl -f 127.0.0.1:8082/tswarm/",
     },
     { at: "stack rm", check: "tsctl volume inspect blog_db-data" },
