@@ -64,3 +64,8 @@ export function isRunningWanted(task: Task): boolean {
 export function isJobDone(task: Task): boolean {
   return task.jobIteration !== undefined && isComplete(task);
 }
+
+/** Returns the key of a task's slot: its number, or in a global service the node. */
+export function slotKey({ slot, nodeId }: Task): string {
+  return slot > 0 ? String(slot) : nodeId;
+}

@@ -1,26 +1,22 @@
 /** Tracks the services that a rollout has written or need not write: their progress, and whether they have failed. */
 
-import type { Service, Task } from "../api/generated/docker/swarmkit/v1/objects.js";
-import { TaskState } from "../api/generated/docker/swarmkit/v1/types.js";
+import type { Service } from "../api/generated/docker/swarmkit/v1/objects.js";
 import { isJob } from "../model/service-spec.js";
-import { endedUpdate } from "../operations/convergence/assess.js";
-import { RouteCheckWait } from "../operations/convergence/route-check-wait.js";
+import { staysUnhealthy } from "../model/verdict/answers.js";
 import { StopWait } from "../operations/convergence/stop-wait.js";
-import type { Progress, ServiceView } from "../operations/convergence/view.js";
+import { currentTasks, type Progress, type ServiceView } from "../operations/convergence/view.js";
 import { removedError, specDifferences } from "./changed-services.js";
 import { hasFreedResources } from "./handovers.js";
-import { HealthWait, unhealthyTask } from "./health-wait.js";
 import { replacesTasks } from "./plan/service-change.js";
 import { BY_ID } from "./plan/service-fields.js";
 import { checkService, isRolledBack } from "./progress/concurrent-changes.js";
-import { CrashLoops } from "./progress/crash-loops.js";
-import { hasPassedSteps, isConditionMet, progressOf, wasStopped } from "./progress/service-progress.js";
+import { hasPassedSteps, isConditionMet, progressOf, wasStopped, whyPending } from "./progress/service-progress.js";
 import type { StackView } from "./progress/stack-view.js";
 import { taskFailure } from "./progress/task-failure.js";
 import type { Dependency } from "./stack.js";
 import { RolloutError, type RolloutPlan, type RolloutService, type RolloutServiceState } from "./steps.js";
-import { EarlyCrashes, type Resumptions } from "./verdict/early-crashes.js";
-import { NewCrashes } from "./verdict/new-crashes.js";
+import { type AppliedFacts, type Judged, rolloutError } from "./verdict/judged.js";
+import { ReleaseVerdict } from "./verdict/release-verdict.js";
 
 interface AppliedService {
   /** The service as the rollout has written or found it. Any later change of its tasks is another client's. */
@@ -40,9 +36,8 @@ interface AssessedService {
   readonly wasDownBefore: boolean;
   /** Whether its update is being rolled back, so that its tasks are not those that dependents wait for. */
   readonly isRollingBack: boolean;
-  readonly unhealthy: Task | undefined;
-  /** Whether a crash has paused its update, which a restart of the database may explain. */
-  readonly isExcused: boolean;
+  readonly isUnhealthy: boolean;
+  readonly isWritten: boolean;
 }
 
 const CONDITION_TEXTS: Readonly<Record<string, string>> = {
@@ -59,32 +54,18 @@ export class AppliedServices {
   readonly toleratedFailures = new Map<string, string>();
   readonly #plan: RolloutPlan;
   readonly #applied = new Map<string, AppliedService>();
-  readonly #crashLoops = new CrashLoops();
+  readonly #verdict: ReleaseVerdict;
   readonly #stops = new StopWait();
-  readonly #health = new HealthWait();
-  readonly #checks = new RouteCheckWait();
-  readonly #crashes: NewCrashes;
-  readonly #earlyCrashes: EarlyCrashes;
-  #excused: readonly ServiceView[] = [];
+  /** How many services were applied in the last round; undefined before the first. */
+  #lastCount: number | undefined;
 
-  constructor(plan: RolloutPlan) {
+  constructor(plan: RolloutPlan, verdict: ReleaseVerdict = new ReleaseVerdict(plan, [])) {
     this.#plan = plan;
-    this.#crashes = new NewCrashes(plan);
-    this.#earlyCrashes = new EarlyCrashes(plan);
+    this.#verdict = verdict;
   }
 
   get isComplete(): boolean {
     return this.#applied.size === this.#plan.services.length;
-  }
-
-  /** Whether a task has failed between the last two assessments. */
-  get hasNewFailure(): boolean {
-    return this.#crashLoops.hasNewFailure;
-  }
-
-  /** Says which of the updates that were paused at the last assessment can go on. */
-  resumptions(nowMs: number): Resumptions {
-    return this.#earlyCrashes.resumptions(this.#excused, nowMs);
   }
 
   has({ key }: RolloutService): boolean {
@@ -93,17 +74,19 @@ export class AppliedServices {
 
   add({ key }: RolloutService, baseline: Service, wasDownBefore = false): void {
     this.#applied.set(key, { baseline, wasDownBefore, rollbackWanted: isRolledBack(baseline) });
-    this.#health.extend();
   }
 
-  /** Returns the states of all services of the plan. @throws ClientError when a required service has failed */
+  /**
+   * Returns the states of all services of the plan, and after them those of further services with a failing route.
+   * @throws ClientError when a required service has failed
+   */
   assess(view: StackView, nowMs: number): readonly RolloutServiceState[] {
     const { services } = this.#plan;
     const assessed = new Map<string, AssessedService | undefined>(
       services.map((one) => [one.key, this.#assess(one, view)]),
     );
-    this.#excused = [...assessed.values()].flatMap((one) => (one?.isExcused ? one.view : []));
-    this.#checkFailures(
+    const judged = this.#judge(
+      view,
       [...assessed.values()].filter((one) => one !== undefined),
       nowMs,
     );
@@ -113,13 +96,13 @@ export class AppliedServices {
       if (this.toleratedFailures.has(service)) return false;
       if (condition === "released") return !hasFreedResources(first.view);
       if (condition === "migrated") return first.isRollingBack || !hasPassedSteps(first.view, first.progress);
-      if (condition === "healthy" && first.unhealthy) return true;
+      if (condition === "healthy" && first.isUnhealthy) return true;
       return (
         first.isRollingBack || !isConditionMet(condition as Dependency["condition"], first.view.service, first.progress)
       );
     };
-    return services.map(({ key, dependsOn }) => {
-      const progress = assessed.get(key)?.progress;
+    const planned = services.map(({ key, name, dependsOn }) => {
+      const progress = judged.get(name)?.progress ?? assessed.get(key)?.progress;
       const unmet = progress ? [] : dependsOn.filter(isUnmet);
       return {
         name: key,
@@ -127,6 +110,9 @@ export class AppliedServices {
         waitsFor: unmet.map(({ service, condition }) => `${service} to ${CONDITION_TEXTS[condition]}`),
       };
     });
+    const names = new Set(services.map(({ name }) => name));
+    const others = [...judged].filter(([name, { progress }]) => !names.has(name) && !progress.converged);
+    return [...planned, ...others.map(([name, { progress }]) => ({ name, progress, waitsFor: [] }))];
   }
 
   #assess(planned: RolloutService, { services }: StackView): AssessedService | undefined {
@@ -142,85 +128,95 @@ export class AppliedServices {
       applied.checkedVersion = version;
     }
     const { rollbackWanted } = applied;
-    const { isUndo, detach, origin } = this.#plan;
-    const isJudged = baseline !== planned.before && !isUndo && !detach && !origin?.restores;
-    const isExcused = isJudged && this.#earlyCrashes.excuses(planned, view);
-    const seen = progressOf({ ...view, rollbackWanted });
-    const found = isExcused ? { ...seen, converged: false, failure: undefined } : seen;
+    const found = progressOf({ ...view, rollbackWanted });
     // A schema migration has to complete even if the services that depend on it need no write.
     const mustComplete =
       planned.runsOnce && !isJob(view.service.spec) && !isConditionMet("completed", view.service, found);
     // A schema migration often shares the application's definition, and never passes its health check.
-    const unhealthy = planned.runsOnce ? undefined : unhealthyTask(view);
+    const isUnhealthy = !planned.runsOnce && currentTasks(view).some(staysUnhealthy);
     const progress =
-      mustComplete || (unhealthy && (planned.spec || wasDownBefore)) ? { ...found, converged: false } : found;
+      mustComplete || (isUnhealthy && (planned.spec || wasDownBefore)) ? { ...found, converged: false } : found;
     const isRollingBack = isRolledBack(view.service) && !rollbackWanted;
-    return { planned, view, wasDownBefore, progress, isRollingBack, unhealthy, isExcused };
+    const isWritten = baseline !== planned.before;
+    return {
+      planned,
+      view: { ...view, rollbackWanted },
+      wasDownBefore,
+      progress,
+      isRollingBack,
+      isUnhealthy,
+      isWritten,
+    };
   }
 
-  #checkFailures(assessed: readonly AssessedService[], nowMs: number): void {
-    const { services, detach } = this.#plan;
-    const waiting = services.filter((one) => !this.has(one));
-    const awaited = new Set(waiting.flatMap(({ dependsOn }) => dependsOn.map(({ service }) => service)));
-    // A service that was down before must not fail the rollout yet: the remaining writes may repair it.
-    const counted = assessed.filter(
-      ({ planned, wasDownBefore }) => awaited.has(planned.key) || (!detach && (this.isComplete || !wasDownBefore)),
+  /** Gets the verdicts, and ends the rollout for a failure that it does not tolerate. */
+  #judge(view: StackView, assessed: readonly AssessedService[], nowMs: number): ReadonlyMap<string, Judged> {
+    const waiting = this.#plan.services.filter((one) => !this.has(one));
+    const needs = Map.groupBy(
+      waiting.flatMap(({ dependsOn }) => dependsOn),
+      ({ service }) => service,
     );
-    const slots = assessed.flatMap(({ progress }) => progress.slots);
-    if (slots.some(({ state, reason }) => state === TaskState.PREPARING && reason === "")) this.#health.extend();
-    for (const one of counted) {
-      const failure =
-        one.progress.failure ??
-        this.#stops.failure(one.view, nowMs) ??
-        this.#checks.failure(one.view, nowMs) ??
-        this.#healthFailure(one, waiting, nowMs);
-      if (failure !== undefined) this.#fail(one, failure);
-      else if (!isJob(one.view.service.spec) && wasStopped(one.view, one.progress))
-        this.#fail(
-          one,
-          `service ${one.planned.name} was stopped because its node is no longer available; its restart condition is none, so the service is not restarted; to start ${one.planned.name}, deploy again`,
-        );
-      else this.#checkCrashes(one);
+    const applied = new Map(assessed.map((one) => [one.planned.name, this.#factsOf(one, needs.get(one.planned.key))]));
+    const unwritten = new Set(waiting.map(({ name }) => name));
+    const hasJustWritten = applied.size > (this.#lastCount ?? applied.size);
+    this.#lastCount = applied.size;
+    const judged = this.#verdict.judge({ view, applied, unwritten, hasJustWritten }, nowMs);
+    for (const one of assessed) {
+      const { name } = one.planned;
+      const error = applied.get(name)!.isCounted && this.#errorOf(one, judged.get(name), assessed, nowMs);
+      if (error) this.#fail(one.planned, error);
     }
-    const isWatched = ({ planned }: AssessedService): boolean =>
-      !this.toleratedFailures.has(planned.key) || (this.isComplete && !this.#plan.isUndo);
-    const loop = this.#crashLoops.find(counted.filter(isWatched));
-    if (loop) this.#fail(loop.service, `service ${loop.service.planned.name} failed to start: ${loop.reason}`);
+    // A failing route is never tolerated, and may be that of a service which the plan leaves alone.
+    for (const one of judged.values())
+      if (one.verdict.state === "failed" && one.verdict.cause.kind === "route")
+        throw rolloutError(one, one.verdict, false);
+    return judged;
   }
 
-  #checkCrashes(one: AssessedService): void {
-    const { planned, view } = one;
-    const isWritten = this.#applied.get(planned.key)!.baseline !== planned.before;
-    const crash = isWritten && !this.#plan.isUndo && this.#crashes.find(planned, view);
-    if (!crash) return;
-    const reason = `the new version of service ${planned.name} has crashed`;
-    this.#fail(one, reason, { updateCause: { kind: "task-failed", taskId: crash.id } });
-  }
-
-  /** An unhealthy service fails the rollout only if a dependent needs it healthy, or all services are written. */
-  #healthFailure(
-    { planned, progress, unhealthy }: AssessedService,
-    waiting: readonly RolloutService[],
-    nowMs: number,
-  ): string | undefined {
-    if (!unhealthy) return undefined;
-    const needs = waiting.flatMap(({ dependsOn }) => dependsOn).filter(({ service }) => service === planned.key);
+  /** @param needs what the services that wait for their write need of this one */
+  #factsOf(one: AssessedService, needs: RolloutService["dependsOn"] = []): AppliedFacts {
+    const { planned, view, progress, wasDownBefore, isUnhealthy, isWritten } = one;
+    const { detach, isUndo } = this.#plan;
+    // A service that was down before must not fail the rollout yet: the remaining writes may repair it.
+    const mayFail = needs.length > 0 || (!detach && (this.isComplete || !wasDownBefore));
+    const isGivenUp = this.toleratedFailures.has(planned.key) && (isUndo || !this.isComplete);
+    // An unhealthy service fails the rollout only if a dependent needs it healthy, or all services are written.
     const isBlocking = this.isComplete ? !progress.converged : needs.some(({ condition }) => condition === "healthy");
-    return isBlocking ? this.#health.failure(planned.name, unhealthy, nowMs) : undefined;
+    return { view, progress, isWritten, isCounted: mayFail && !isGivenUp, needsHealth: isUnhealthy && isBlocking };
+  }
+
+  #errorOf(
+    { planned: { name }, view, progress, wasDownBefore }: AssessedService,
+    judged: Judged | undefined,
+    all: readonly AssessedService[],
+    nowMs: number,
+  ): RolloutError | undefined {
+    if (judged?.verdict.state === "failed" && judged.verdict.cause.kind !== "route") {
+      const remark = judged.verdict.cause.kind === "crash-loop" ? pendingText(all, name) : "";
+      return rolloutError(judged, judged.verdict, wasDownBefore, remark);
+    }
+    // These failures are those of a node, and say nothing of the version.
+    const hasLostNode = !isJob(view.service.spec) && wasStopped(view, progress);
+    const lostNodeText = `service ${name} was stopped because its node is no longer available; its restart condition is none, so the service is not restarted; to start ${name}, deploy again`;
+    const reason = this.#stops.failure(view, nowMs) ?? (hasLostNode ? lostNodeText : undefined);
+    return reason === undefined ? undefined : new RolloutError(reason, name, taskFailure(view), wasDownBefore);
   }
 
   /** Records a failure that the rollout tolerates. @throws RolloutError for any other */
-  #fail(
-    { planned: { key, name }, view, progress, wasDownBefore }: AssessedService,
-    reason: string,
-    verdict?: RolloutError["verdict"],
-  ): void {
+  #fail({ key }: RolloutService, error: RolloutError): void {
     const { services, isUndo } = this.#plan;
     const dependencies = services.flatMap(({ dependsOn }) => dependsOn).filter(({ service }) => service === key);
     const isOptional = dependencies.length > 0 && dependencies.every((one) => one.isOptional);
-    const report = reason === progress.failure && !isJob(view.service.spec) ? endedUpdate(view) : undefined;
-    if (!isUndo && (this.isComplete || !isOptional))
-      throw new RolloutError(reason, name, taskFailure(view), wasDownBefore, report, verdict);
-    if (!this.toleratedFailures.has(key)) this.toleratedFailures.set(key, reason);
+    if (!isUndo && (this.isComplete || !isOptional)) throw error;
+    this.toleratedFailures.set(key, error.message);
   }
+}
+
+/** Names the first other service that is pending, since the failing one may need it. */
+function pendingText(services: readonly AssessedService[], failing: string): string {
+  for (const { planned, progress } of services) {
+    const why = planned.name === failing ? undefined : whyPending(progress);
+    if (why !== undefined) return `; the service ${planned.name} does not start either: ${why}`;
+  }
+  return "";
 }

@@ -1,4 +1,5 @@
 /** Runs one deployment to its outcome: its rollout, and after a failure or a cancellation the undo. */
+import { isDeepStrictEqual } from "node:util";
 import {
   type Deployment,
   DeploymentFailure,
@@ -47,7 +48,7 @@ export class DeploymentRun {
     };
     const recorded = isResumed ? deployment.changes : undefined;
     const noted: RolloutReporter["noted"] = (baseline) => this.#update({ baseline });
-    this.#forward = new StackRollout(connection, plan, { ...reporter, did, noted }, recorded, deployment.baseline);
+    this.#forward = new StackRollout(connection, plan, { ...reporter, did, noted }, recorded, deployment);
   }
 
   /** Makes the rollout end after a running handover. It has no effect on an undo, or once the pruning has begun. */
@@ -76,6 +77,9 @@ export class DeploymentRun {
         this.#update({ state: undoes && !undoFailure ? State.ROLLING_BACK : State.FAILED, failure, undoFailure });
       }
       return { dueMs: 0 };
+    } finally {
+      const { verdicts } = this.#forward;
+      if (verdicts && !isDeepStrictEqual(verdicts, this.deployment.verdicts)) this.#update({ verdicts });
     }
   }
 

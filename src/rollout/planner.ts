@@ -6,12 +6,14 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Service } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
-import type { Baseline, StackChange } from "../api/generated/tswarm/v1/deployments.js";
+import type { StackChange } from "../api/generated/tswarm/v1/deployments.js";
 import { forced, isJob } from "../model/service-spec.js";
 import { changesServices } from "../model/stacks/deployments.js";
 import { isStopped } from "../model/stacks/handover-stop.js";
 import { isComposeServer } from "../model/stacks/runs-once.js";
 import { isPaused, isUnfinished } from "../model/updates/last-converged.js";
+import { deadEnd } from "../model/verdict/dead-ends.js";
+import { taskFacts } from "../operations/convergence/assess-completed.js";
 import type { ServiceView } from "../operations/convergence/view.js";
 import { serviceName } from "../operations/objects.js";
 import { AppliedServices } from "./applied-services.js";
@@ -24,7 +26,7 @@ import { progressOf, wasStopped } from "./progress/service-progress.js";
 import { leftOverText, type StackView } from "./progress/stack-view.js";
 import { taskFailure } from "./progress/task-failure.js";
 import type { RolloutPlan, RolloutRound, RolloutService, RolloutServiceState, RolloutStep } from "./steps.js";
-import { ReleaseVerdict } from "./verdict/release-verdict.js";
+import { type Earlier, ReleaseVerdict } from "./verdict/release-verdict.js";
 
 export class RolloutPlanner {
   /** What the rollout has done, in order. */
@@ -47,16 +49,16 @@ export class RolloutPlanner {
 
   /**
    * @param recorded the changes so far, when a new leader resumes the rollout
-   * @param baseline the one that a former leader or a superseded deployment has noted
+   * @param isOnLeader false if a client runs the rollout
    */
-  constructor(plan: RolloutPlan, recorded?: readonly StackChange[], baseline?: Baseline) {
+  constructor(plan: RolloutPlan, recorded?: readonly StackChange[], earlier?: Earlier, isOnLeader = false) {
     this.#plan = plan;
     this.changes = [...(recorded ?? [])];
     this.#phase = recorded ? "resuming" : "new";
-    this.#applied = new AppliedServices(plan);
+    this.verdict = new ReleaseVerdict(plan, this.changes, earlier, isOnLeader);
+    this.#applied = new AppliedServices(plan, this.verdict);
     this.#handovers = new Handovers(plan);
     this.#migrations = new MigrationWait(plan);
-    this.verdict = new ReleaseVerdict(plan, this.changes, baseline);
   }
 
   /** Plans one round. The rollout is over after the step "clean-up". @throws ClientError when it has failed */
@@ -146,12 +148,12 @@ export class RolloutPlanner {
     if (this.#budgetOverrides.size > 0)
       return { steps: [...this.#budgetOverrides].map((present) => ({ kind: "override-budget", present })) };
     const isDetached = detach && this.#applied.isComplete;
-    const assessed = isDetached ? [] : this.#applied.assess(view, nowMs);
-    const { states, check, dueMs: verdictDueMs } = this.verdict.judge(view, assessed, nowMs);
+    const states = isDetached ? [] : this.#applied.assess(view, nowMs);
+    const { check, dueMs: verdictDueMs } = this.verdict.pending(view, nowMs);
     const notes: string[] = [];
-    for (const [at, { progress, waitsFor }] of assessed.entries()) {
-      const { name } = services[at]!;
+    for (const [at, { progress, waitsFor }] of states.entries()) {
       if (progress || waitsFor.length > 0) continue;
+      const { name } = services[at]!;
       if (this.#migrations.holds(name, named.get(name), nowMs)) notes.push(`waiting, because ${migrationText(name)}`);
       else this.#ready.add(services[at]!);
     }
@@ -176,8 +178,6 @@ export class RolloutPlanner {
     });
     const ofHandovers = this.#handovers.next(view, isNextOrApplied, this.changes, nowMs);
     if (ofHandovers) return { ...shown, ...ofHandovers };
-    const { services: resumed, dueMs: resumeDueMs } = this.#applied.resumptions(nowMs);
-    if (resumed.length > 0) return { ...shown, steps: resumed.map((present) => ({ kind: "resume-update", present })) };
     const dueMs = isDetached ? 0 : this.#verifyLeftMs(states, nowMs);
     if (dueMs > 0) {
       const timeoutText = (time: string): string =>
@@ -187,7 +187,7 @@ export class RolloutPlanner {
       return {
         ...shown,
         steps: check ? [check] : steps,
-        dueMs: Math.min(dueMs, verdictDueMs, resumeDueMs),
+        dueMs: Math.min(dueMs, verdictDueMs),
         timeoutText,
       };
     }
@@ -202,10 +202,7 @@ export class RolloutPlanner {
     if (stuck.length > 0)
       return { ...shown, steps: [], failure: `${stuck.join("; ")}; to see what is wrong, run "tsctl why ${stack}"` };
     this.#phase = "pruning";
-    const warnings = [
-      ...states.flatMap(({ progress }) => progress?.warning ?? []),
-      ...this.verdict.warnings(view, assessed),
-    ];
+    const warnings = [...states.flatMap(({ progress }) => progress?.warning ?? []), ...this.verdict.warnings(view)];
     return { ...shown, ...this.#prune(view, nowMs), notes: warnings };
   }
 
@@ -217,7 +214,7 @@ export class RolloutPlanner {
       !!isUndo && (this.#applied.toleratedFailures.has(key) || target!.successors.some(({ isNew }) => !isNew));
     const isDone = states.every(({ progress }, at) => progress && (progress.converged || isNotAwaited(services[at]!)));
     // A task may fail and be replaced between two rounds.
-    if (!isDone || this.#applied.hasNewFailure) this.#convergedAtMs = undefined;
+    if (!isDone || this.verdict.hasNewCrash) this.#convergedAtMs = undefined;
     this.#hasWaited ||= !isDone;
     if (!isDone) return Number.POSITIVE_INFINITY;
     this.#convergedAtMs ??= nowMs;
@@ -264,7 +261,7 @@ export function retrySpec(view: ServiceView, { runsOnce }: RolloutService): Serv
   const { spec } = service;
   if (!spec?.task) return undefined;
   const progress = progressOf({ ...view, rollbackWanted: true });
-  const { failure } = progress;
+  const failure = deadEnd(service, taskFacts({ ...view, rollbackWanted: true }, progress));
   if (failure !== undefined && isPaused(service)) return spec;
   const own = tasks.filter(({ id }) => upToDate.has(id));
   const hasFailed = failure !== undefined && taskFailure({ tasks: own }) !== undefined;

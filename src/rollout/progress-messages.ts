@@ -4,7 +4,7 @@ import type { RolloutServiceState } from "./steps.js";
 
 export function deployedService({ name, progress, waitsFor }: RolloutServiceState): DeployedService {
   if (!progress) return { name, progress, waitsFor };
-  const { slots, failure: _, warning: __, surplus: ___, ...counts } = progress;
+  const { slots, warning: _, surplus: __, ...counts } = progress;
   const { reason = "", isAdvice = false } = slots.find((slot) => slot.reason !== "") ?? {};
   return { name, waitsFor, progress: { ...counts, reason, isAdvice } };
 }
@@ -13,5 +13,5 @@ export function serviceState({ name, progress, waitsFor }: DeployedService): Rol
   if (!progress) return { name, progress, waitsFor };
   const { reason, isAdvice = false } = progress;
   const slots = [{ key: "", slot: 0, nodeId: "", state: undefined, reason, isAdvice }];
-  return { name, waitsFor, progress: { ...progress, wanted: progress.wanted, slots, failure: undefined } };
+  return { name, waitsFor, progress: { ...progress, wanted: progress.wanted, slots } };
 }

@@ -5,6 +5,7 @@ import type { Service } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { Baseline, StackChange } from "../api/generated/tswarm/v1/deployments.js";
 import { ReleasesService } from "../api/generated/tswarm/v1/releases.js";
 import { ResolveImages, WhenHeld, Writer } from "../api/generated/tswarm/v1/service_images.js";
+import type { Verdicts } from "../api/generated/tswarm/v1/verdicts.js";
 import { abortable } from "../async/timeout.js";
 import { stoppedSpec } from "../model/stacks/handover-stop.js";
 import type { UpdateCause } from "../model/status/update-report.js";
@@ -27,6 +28,7 @@ import { RolloutPlanner } from "./planner.js";
 import { prepareNewService } from "./prepare-new-service.js";
 import { readStackView } from "./progress/stack-view.js";
 import type { RolloutPlan, RolloutServiceState, RolloutStep, WriteStep } from "./steps.js";
+import type { Earlier } from "./verdict/release-verdict.js";
 
 /** Gives a rollout its clock, and receives what it reports. */
 export interface RolloutReporter {
@@ -68,13 +70,18 @@ export class StackRollout {
     plan: RolloutPlan,
     reporter: RolloutReporter,
     recorded?: readonly StackChange[],
-    baseline?: Baseline,
+    earlier?: Earlier,
   ) {
     this.#connection = connection;
     this.#plan = plan;
     this.#reporter = reporter;
-    this.#planner = new RolloutPlanner(plan, recorded, baseline);
+    this.#planner = new RolloutPlanner(plan, recorded, earlier, reporter.failUpdate !== undefined);
     this.#sinceMs = reporter.now();
+  }
+
+  /** The judge's last verdicts; undefined before the first. */
+  get verdicts(): Verdicts | undefined {
+    return this.#planner.verdict.stored;
   }
 
   /**
@@ -128,13 +135,6 @@ export class StackRollout {
       case "fail-update":
         await this.#reporter.failUpdate?.(step.present.id, step.cause);
         return this.#planner.did(step);
-      case "resume-update": {
-        const { id, meta, spec } = step.present;
-        const change = { serviceId: id, serviceVersion: meta?.version, spec: spec! };
-        const options = { ...asOwnClient(spec, spec!), resolve: ResolveImages.NEVER, takesOverRoutes: true };
-        await withSubject(`service ${serviceName(step.present)}`, writeService(connection, change, options));
-        return;
-      }
       case "prepare":
         await prepareNewService(connection, this.#plan, step, signal, (text) => this.#reporter.tell(text));
         return this.#planner.did(step);

@@ -37,12 +37,12 @@ export interface WriteStep {
 export type RolloutStep =
   | WriteStep
   | { readonly kind: "prepare"; readonly service: RolloutService; readonly oldService: string }
-  | { readonly kind: "stop" | "remove" | "override-budget" | "resume-update"; readonly present: Service }
+  | { readonly kind: "stop" | "remove" | "override-budget"; readonly present: Service }
   | { readonly kind: "clean-up" }
   /** Asks the nodes for fresh answers of route checks, which the next round gets. */
   | { readonly kind: "check"; readonly tasks: readonly Task[]; readonly waitMs: number }
   | { readonly kind: "note-baseline"; readonly baseline: Baseline }
-  /** Makes the cluster give up an update, as it does after a failure that it has seen itself. */
+  /** Hands the updater a verdict that rests on facts which it lacks, such as the answers of other services. */
   | { readonly kind: "fail-update"; readonly present: Service; readonly cause: UpdateCause }
   /** Records a change that a former leader made but did not record. */
   | { readonly kind: "record"; readonly change: StackChange };
@@ -86,7 +86,7 @@ export class RolloutError extends ClientError {
     readonly isOld: boolean,
     /** What the message says, if the cluster has given up the service's update. */
     readonly report?: UpdateFailure,
-    /** Set if the deployment has come to this verdict by itself, so that the service's update may still go on. */
+    /** Set if the updater does not know this verdict yet, so that the service's update may still go on. */
     readonly verdict?: { readonly updateCause: UpdateCause; readonly route?: FailedRoute },
   ) {
     super(message);

@@ -8,6 +8,7 @@ import { progressDisplay, progressLines } from "../../src/cli/service/progress/d
 import type { Terminal } from "../../src/cli/terminal.js";
 import { assess } from "../../src/operations/convergence/assess.js";
 import type { ServiceView } from "../../src/operations/convergence/view.js";
+import { failureAtOnce } from "../operations/wait-failure.js";
 import { HOST1, HOST2, id, processService, taskOf } from "./fixtures.js";
 
 const web = processService("web", 2);
@@ -70,13 +71,15 @@ test("an update that goes on, or that the cluster gave up", (t) => {
   const tasks = [taskOf(web, 1), taskOf(web, 2)];
   const at = (state: UpdateState, rollbackWanted = false) =>
     assess(view(tasks, { service: withUpdate(state, "why"), rollbackWanted }));
+  const failureAt = (state: UpdateState, rollbackWanted = false) =>
+    failureAtOnce(view(tasks, { service: withUpdate(state, "why"), rollbackWanted }));
   t.false(at(UpdateState.UPDATING).converged);
-  t.is(at(UpdateState.UPDATING).failure, undefined);
+  t.is(failureAt(UpdateState.UPDATING), undefined);
   t.true(at(UpdateState.COMPLETED).converged);
-  t.is(at(UpdateState.PAUSED).failure, "the update of service web is paused: why");
-  t.is(at(UpdateState.ROLLBACK_PAUSED).failure, "the rollback of service web is paused: why");
-  t.is(at(UpdateState.ROLLBACK_COMPLETED).failure, "the update of service web failed and was rolled back: why");
-  t.is(at(UpdateState.ROLLBACK_COMPLETED, true).failure, undefined);
+  t.is(failureAt(UpdateState.PAUSED), "the update of service web is paused: why");
+  t.is(failureAt(UpdateState.ROLLBACK_PAUSED), "the rollback of service web is paused: why");
+  t.is(failureAt(UpdateState.ROLLBACK_COMPLETED), "the update of service web failed and was rolled back: why");
+  t.is(failureAt(UpdateState.ROLLBACK_COMPLETED, true), undefined);
   t.true(at(UpdateState.ROLLBACK_COMPLETED, true).converged);
   t.false(at(UpdateState.ROLLBACK_STARTED).converged);
 });
@@ -129,7 +132,7 @@ const vain: readonly (readonly [string, readonly Task[], RegExp | undefined])[] 
 ];
 for (const [title, tasks, expected] of vain) {
   test(`waiting is in vain: ${title}`, (t) => {
-    const { failure } = assess(view(tasks));
+    const failure = failureAtOnce(view(tasks));
     if (expected) t.regex(failure ?? "", expected);
     else t.is(failure, undefined);
   });

@@ -14,7 +14,7 @@ import { MANY_FAILURES } from "../../src/manager/scheduler/recent-failures.js";
 import { DEFAULT_DRAIN_TIMEOUT_MS } from "../../src/model/network/service-traffic.js";
 import { DEFAULT_RESTART, DEFAULT_UPDATE } from "../../src/model/policy-defaults.js";
 import { stopGraceMs } from "../../src/model/task-limits.js";
-import { DEFAULT_PROGRESS_DEADLINE_MS } from "../../src/model/updates/progress-deadline.js";
+import { LIMITS } from "../../src/model/verdict/limits.js";
 import { sourceText } from "../sources.js";
 import { chapters, rows } from "./markdown.js";
 
@@ -41,7 +41,7 @@ test("the page's defaults are the sources'", (t) => {
     "update and rollback: failures that are tolerated": none(maxFailureRatio),
     "update and rollback: when it fails": FailureAction[failureAction].toLowerCase(),
     "update and rollback: order": UpdateOrder[order].toLowerCase().replace("_", "-"),
-    "update: progress deadline": minutes(DEFAULT_PROGRESS_DEADLINE_MS),
+    "update: progress deadline": minutes(LIMITS.progressMs),
     "stop: connections may finish, while another task serves": seconds(DEFAULT_DRAIN_TIMEOUT_MS),
     "stop: grace period": seconds(stopGraceMs(undefined)),
     "task history of a slot": `${historyLimitOf(undefined)} tasks`,

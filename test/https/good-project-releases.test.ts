@@ -45,7 +45,7 @@ function nginx(server: string, http?: string): Site["files"] {
   return (project, version) => built(project, version, "nginx:1", "exec serve", files);
 }
 
-/** A first release that answers 502 rightly gets a warning, so only the later ones are slow. */
+/** Only the later releases are slow, since a first one has no route to lose. */
 function startSeconds(version: number): number {
   return version === 1 ? 0 : SLOW_START_SECONDS;
 }

@@ -2,7 +2,6 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
-import { until } from "../../scripts/fabric/poll.js";
 import { BUILD } from "../../src/host/installation.js";
 import { passes } from "../../src/model/ingress/check-results.js";
 import { selfSignedCertificate } from "../../src/security/pki/self-signed.js";
@@ -88,10 +87,7 @@ test("100 good deployments cause no failure, warning, problem or message", async
   });
   const migrating = ORDERS.map(async (order) => {
     const site = { name: `migrating-${order}`, command: `${GUNICORN} pages:migrating` };
-    // A first release is not waited for, so this one rightly warns of its 503.
     await deploy(t, site, 1, order);
-    const isPassing = async () => (await bed().checkResults(`${site.name}_web`)).some(passes);
-    await until(`${site.name} passes`, isPassing, { ...cluster.polling, intervalMs: 2000 });
     outputs.push(await deploy(t, site, 2, order));
   });
   await Promise.all([...quick, ...migrating]);

@@ -6,6 +6,7 @@
 import { getOrAdd } from "../../async/get-or-add.js";
 import { readRefusal } from "../../model/status/refusal.js";
 import { firstFew } from "../../model/text/format.js";
+import { waitEndText } from "../../operations/convergence/verdict-text.js";
 import { PREVIOUS_ATTEMPT_PREFIX } from "../../operations/convergence/view.js";
 import type { RolloutServiceState } from "../../rollout/steps.js";
 import { progressText } from "../service/progress/display.js";
@@ -35,9 +36,10 @@ export class ProgressLog {
   lines(states: readonly RolloutServiceState[] | undefined, nowMs: number): readonly string[] {
     if (this.#beganMs === undefined) this.#beganMs = this.#lastLineMs = nowMs;
     this.#states = states ?? this.#states;
-    const lines = this.#states.filter((state) => this.#isNews(state, nowMs)).map(lineOf);
+    const lines = this.#states.filter((state) => this.#isNews(state, nowMs)).map((one) => lineOf(one));
     if (lines.length === 0 && nowMs - this.#lastLineMs >= SIGN_OF_LIFE_MS) {
-      const awaited = this.#states.filter(({ progress }) => progress && !progress.converged).map(lineOf);
+      const open = this.#states.filter(({ progress }) => progress && !progress.converged);
+      const awaited = open.map((state) => lineOf(state, true));
       const which = awaited.length > 0 ? ` for ${firstFew(awaited, MAX_AWAITED_SERVICES)}` : "";
       lines.push(waitedText(nowMs - this.#beganMs) + which);
     }
@@ -84,14 +86,15 @@ function reasonOf({ progress }: RolloutServiceState): string {
   return reason === undefined || readRefusal(reason).hold?.kind === "predecessor" ? "" : reason;
 }
 
-function lineOf(state: RolloutServiceState): string {
-  return `${state.name}: ${stateText(state)}`;
+function lineOf(state: RolloutServiceState, isLongWait = false): string {
+  return `${state.name}: ${stateText(state, isLongWait)}`;
 }
 
-/** Says how far a service is, or what it waits for. */
-export function stateText(state: RolloutServiceState): string {
+/** Says how far a service is, or what it waits for. An obstacle and a long wait come with their deadline. */
+export function stateText(state: RolloutServiceState, isLongWait = false): string {
   const { progress, waitsFor } = state;
   if (!progress) return waitsFor.length === 0 ? "pending" : `waits for ${waitsFor.join(" and ")}`;
   const reason = reasonOf(state);
-  return progressText(progress) + (reason && ` (${reason})`);
+  const end = reason !== "" || isLongWait ? waitEndText(progress) : "";
+  return progressText(progress) + (reason && ` (${reason})`) + end;
 }

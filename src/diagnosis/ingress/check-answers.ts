@@ -5,7 +5,8 @@ import type { CheckResult } from "../../api/generated/tswarm/v1/route_checks.js"
 import { answerText, checkResults, isInRotation, looksLikeStart, passes } from "../../model/ingress/check-results.js";
 import { hostlessCheck, isHostless } from "../../model/ingress/hostless-checks.js";
 import { runsWithTraffic } from "../../model/readiness/readiness.js";
-import { DEFAULT_PROGRESS_DEADLINE_MS, progressDeadlineMs } from "../../model/updates/progress-deadline.js";
+import { progressDeadlineMs } from "../../model/updates/progress-deadline.js";
+import { LIMITS } from "../../model/verdict/limits.js";
 import { nameList } from "../../operations/name-list.js";
 import { createdMs } from "../../operations/objects.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
@@ -60,7 +61,7 @@ export function isRouted(snapshot: ClusterSnapshot, serviceId: string): boolean 
 /** Whether a task that has yet to pass is given time. An answer such as 500 gets none while the visitors see it. */
 export function mayBeStarting({ service, nowMs }: ServiceCase, { task, result, isServed }: CheckAnswer): boolean {
   const deadlineMs = progressDeadlineMs(service);
-  const limitMs = Number.isFinite(deadlineMs) ? deadlineMs : DEFAULT_PROGRESS_DEADLINE_MS;
+  const limitMs = Number.isFinite(deadlineMs) ? deadlineMs : LIMITS.progressMs;
   return !result.hasPassed && nowMs - changedMs(task) < limitMs && (isServed || looksLikeStart(result));
 }
 

@@ -5,15 +5,18 @@ import {
   type ListDeploymentsResponse_Entry as Entry,
   Deployment_State as State,
 } from "../../api/generated/tswarm/v1/deployments.js";
+import type { ServiceVerdict } from "../../api/generated/tswarm/v1/verdicts.js";
 import { humanDuration, timestampMs } from "../../api/time.js";
 import { authorText } from "../../model/history/author.js";
+import { answerText } from "../../model/ingress/check-results.js";
 import { stepValues, withoutValues } from "../../model/secrets/hidden-values.js";
 import { blockerAdvice, blockerText, isOver, undoOutcome } from "../../model/stacks/deployments.js";
 import { readUpdateFailure } from "../../model/status/update-report.js";
 import { describeUpdateFailure } from "../../model/status/update-wording.js";
 import { counted } from "../../model/text/format.js";
 import { clausesOf, hintOf } from "../../model/text/message-parts.js";
-import { serviceName } from "../../operations/objects.js";
+import { waitEndText } from "../../operations/convergence/verdict-text.js";
+import { serviceName, taskName } from "../../operations/objects.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
 import { readable } from "../wording.js";
 import { deploymentsOf, servicesOfStack } from "./stacks.js";
@@ -87,7 +90,8 @@ function accountOf(
   const what = restores ? `the rollback to release ${restores}` : ofRelease;
   const age = humanDuration(Math.max(1000, nowMs - timestampMs(time)));
   const state = stateText(deployment);
-  const lines = [...(blocker ? blockerAdvice(blocker) : []), ...entry.services.flatMap(waitLines), ...undoNotes];
+  const waits = entry.services.flatMap((one) => waitLines(one, faultText(snapshot, verdictOn(deployment, one.name))));
+  const lines = [...(blocker ? blockerAdvice(blocker) : []), ...waits, ...undoNotes];
   const more = lines.length > MAX_DETAILS ? [`and ${counted(lines.length - MAX_DETAILS, "more service")}`] : [];
   const cause = blocker ? ` for ${blockerText(blocker, ahead?.release)}` : "";
   const isFutile = deployment.state === State.INTERRUPTED && deployment.changes.length === 0;
@@ -112,12 +116,27 @@ function stateText(deployment: Deployment): string {
   return STATES[state] ?? "has ended";
 }
 
-function waitLines({ name, progress, waitsFor }: DeployedService): readonly string[] {
+/** @param name as the progress has it, which for a service of the plan is without the name of the stack */
+function verdictOn({ stack, verdicts }: Deployment, name: string): ServiceVerdict | undefined {
+  return verdicts?.services.find(({ service }) => service === `${stack}_${name}` || service === name);
+}
+
+/** Says what keeps a version from being good, as the leader has stored it. */
+function faultText({ tasks }: ClusterSnapshot, verdict: ServiceVerdict | undefined): string | undefined {
+  const { kind, taskId = "", check } = verdict?.cause ?? {};
+  const task = verdict?.state === "starting" ? tasks.get(taskId) : undefined;
+  if (task && check) return `task ${taskName(task)} ${answerText(check)}`;
+  return task && kind === "unhealthy" ? `task ${taskName(task)} is unhealthy` : undefined;
+}
+
+function waitLines({ name, progress, waitsFor }: DeployedService, fault: string | undefined): readonly string[] {
   if (!progress) return waitsFor.length > 0 ? [`${name} waits for ${waitsFor.join(" and ")}`] : [];
   const { converged, step, running, wanted = running } = progress;
-  if (!converged && !step && running > 0 && running === wanted)
+  if (converged) return [];
+  if (fault) return [`${name} is not ready, because ${fault}${waitEndText(progress)}`];
+  if (!step && running > 0 && running === wanted)
     return [`${name} has started its tasks, and the deployment waits for the result`];
-  return converged ? [] : [`${name} waits for its ${step ? "pre-start step" : `tasks: ${running} of ${wanted} run`}`];
+  return [`${name} waits for its ${step ? "pre-start step" : `tasks: ${running} of ${wanted} run`}`];
 }
 
 /** The leader's text may advise the command that prints this line. */

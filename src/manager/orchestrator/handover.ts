@@ -9,7 +9,7 @@ import {
   UpdateConfig_UpdateOrder as UpdateOrder,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { taskRefusal } from "../../model/status/task-report.js";
-import { DEFAULT_PROGRESS_DEADLINE_MS } from "../../model/updates/progress-deadline.js";
+import { LIMITS } from "../../model/verdict/limits.js";
 import { namesVolumes } from "../../model/volumes/volume-use.js";
 import { stateOf } from "../task-rules/task-life.js";
 import { predecessorId } from "../task-rules/task-succession.js";
@@ -62,7 +62,7 @@ export function needsAddressOf(old: Task, next: Task): boolean {
  * @param sinceMs when the wait began
  */
 export function patienceEndsMs(old: Task, next: Task, sinceMs: number, settings: UpdateSettings): number {
-  const limitMs = Number.isFinite(settings.deadlineMs) ? settings.deadlineMs : DEFAULT_PROGRESS_DEADLINE_MS;
+  const limitMs = Number.isFinite(settings.deadlineMs) ? settings.deadlineMs : LIMITS.progressMs;
   if (stateOf(next) >= TaskState.ASSIGNED) return sinceMs + limitMs;
   // Stop-first makes no promise that the slot always runs, and the room that is lacking may be that of a task that waits in the same way.
   if (settings.order !== UpdateOrder.START_FIRST && next.status?.err && haveSameSpec(old, next)) return sinceMs;

@@ -33,7 +33,7 @@ import { isUp, nodeCondition, silentPortCount } from "./node-condition.js";
 import { awaitPreStop, requestPreStop } from "./pre-stop-gate.js";
 import { mayRestart, startDueMs, startWhenDue, wasInterrupted, whyNoAttempts, whyNoRestart } from "./restart.js";
 import { type ClusterContext, createdMs, isExclusive, isSerial, newestTask, type Slot, wantedTasks } from "./slot.js";
-import { failedIn, isMadeBy, madeBy } from "./task-marks.js";
+import { excusedIn, failedIn, isMadeBy, madeBy } from "./task-marks.js";
 import type { UpdateSettings } from "./update-settings.js";
 
 /** What must be known of a service to keep its slots occupied. */
@@ -44,8 +44,8 @@ export interface SlotRules {
   /** The update that is in progress, if there is one. */
   readonly update: string | undefined;
   readonly settings: UpdateSettings;
-  /** Whether a task that this update made and that has ended counts as failed. */
-  isFailure(slot: Slot, task: Task): boolean;
+  /** What the end of a task means for this update; undefined for nothing. */
+  meaningOfEnd(slot: Slot, task: Task): "failed" | "excused" | undefined;
 }
 
 /**
@@ -215,8 +215,9 @@ function successor(slot: Slot, old: Task, rules: SlotRules, context: ClusterCont
 /** Replaces a task that has ended, if its restart policy allows. @param labels for its replacement */
 function replaceEnded(slot: Slot, current: Task, rules: SlotRules, context: ClusterContext, labels: Labels): Outcome {
   const { update } = rules;
-  const failed = update !== undefined && rules.isFailure(slot, current) ? failedIn(update) : undefined;
-  const stopped = desire(current.id, TaskState.SHUTDOWN, failed);
+  const end = update === undefined ? undefined : rules.meaningOfEnd(slot, current);
+  const mark = end && (end === "failed" ? failedIn : excusedIn)(update!);
+  const stopped = desire(current.id, TaskState.SHUTDOWN, mark);
   const reason = whyNoRestart(slot, current);
   if (reason === undefined) {
     const inherited = wasInterrupted(current) ? replacementLabels(current, rules) : undefined;
@@ -230,7 +231,7 @@ function replaceEnded(slot: Slot, current: Task, rules: SlotRules, context: Clus
   const isUsedUp = reason === whyNoAttempts(slot, current);
   if (stateOf(current) === TaskState.COMPLETE && !isUsedUp) return oneStep([stopped]);
   // The message is lost when the node reports the task's status again; the label stays.
-  const marks = isUsedUp ? { ...failed, [NOT_RESTARTED_LABEL]: reason } : failed;
+  const marks = isUsedUp ? { ...mark, [NOT_RESTARTED_LABEL]: reason } : mark;
   return oneStep([desire(current.id, TaskState.SHUTDOWN, marks, { kind: "not-restarted", reason })]);
 }
 

@@ -169,7 +169,8 @@ export class ServiceReconciler {
     if (isHeldBack && this.#table.size === 0) return { steps: [], timers: [] };
     const constraints = service.spec?.task?.placement?.constraints ?? NO_CONSTRAINTS;
     const forRoutes = cluster.replacesForRoutes?.(service);
-    const rules = new ServiceRules(service, (id) => cluster.node(id), this.#rules, cluster.network, forRoutes);
+    const nodeOf = (id: string) => cluster.node(id);
+    const rules = new ServiceRules(service, nodeOf, this.#rules, cluster.network, forRoutes, cluster.planFacts);
     this.#rules = rules;
     this.#silentPorts = silentPortsIn(rules, cluster);
     const view = {

@@ -9,11 +9,13 @@ import { isDockerNode } from "../../model/labels/node-labels.js";
 import { allowLabelOf } from "../../model/network/allow-list-labels.js";
 import { hasNativeIpv6 } from "../../model/ports/native-ipv6.js";
 import { restrictsPorts } from "../../model/ports/publish-label.js";
+import { type CrashTolerance, crashTolerance } from "../../model/verdict/crashes.js";
+import type { PlanFacts } from "../../model/verdict/facts.js";
 import { DirtyCheck } from "./dirty.js";
 import { iterationOf, specOf } from "./new-task.js";
 import type { SlotRules } from "./reconcile-slot.js";
 import type { Slot } from "./slot.js";
-import { isFailure, type ProgressRules } from "./slot-progress.js";
+import { meaningOfEnd, type ProgressRules } from "./slot-progress.js";
 import { isMadeBy, isMadeByUpdate, lastUpdate, updateInProgress } from "./task-marks.js";
 import { type UpdateSettings, updateSettings } from "./update-settings.js";
 
@@ -30,6 +32,7 @@ export class ServiceRules implements SlotRules, ProgressRules {
   readonly #nodeOf: (id: string) => Node | undefined;
   readonly #constraints: readonly Constraint[];
   readonly #networkOf: (id: string) => Network | undefined;
+  readonly #planFacts: ((service: Service) => PlanFacts | undefined) | undefined;
   #avoidsDocker: boolean | undefined;
 
   /**
@@ -42,7 +45,9 @@ export class ServiceRules implements SlotRules, ProgressRules {
     before?: ServiceRules,
     networkOf: (id: string) => Network | undefined = () => undefined,
     replacesForRoutes = false,
+    planFacts?: (service: Service) => PlanFacts | undefined,
   ) {
+    this.#planFacts = planFacts;
     this.#networkOf = networkOf;
     this.service = service;
     this.update = updateInProgress(service);
@@ -88,8 +93,13 @@ export class ServiceRules implements SlotRules, ProgressRules {
     return isRollback ? isMadeBy(task, this.update) : isMadeByUpdate(task) && this.isClean(task);
   }
 
-  isFailure(slot: Slot, task: Task): boolean {
-    return isFailure(slot, task, this);
+  crashTolerance(): CrashTolerance {
+    const isUpdating = this.service.updateStatus?.state === UpdateState.UPDATING;
+    return crashTolerance(this.service, isUpdating ? this.#planFacts?.(this.service) : undefined);
+  }
+
+  meaningOfEnd(slot: Slot, task: Task): ReturnType<typeof meaningOfEnd> {
+    return meaningOfEnd(slot, task, this);
   }
 }
 

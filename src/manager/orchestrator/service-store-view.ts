@@ -1,6 +1,7 @@
 import type { Cluster, Network, Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { isDockerManager } from "../../model/nodes/node-role.js";
+import type { PlanFacts } from "../../model/verdict/facts.js";
 import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
 import {
@@ -27,6 +28,7 @@ export interface ServiceStoreView extends ClusterContext {
   isHeldBack?(service: Service): boolean;
   replacesForRoutes?(service: Service): boolean;
   isProxied?(serviceId: string): boolean;
+  readonly planFacts?: (service: Service) => PlanFacts | undefined;
   obeysBudget?(service: Service): boolean;
   areSidecarsAway?(owner: Task): boolean;
   /** Says why the service's budget does not let the task stop now. */
@@ -59,6 +61,7 @@ export function serviceStoreView(store: Pick<Store, "view">, nowMs: number, feat
     isHeldBack: (service) => view((read) => features.isHeldBack(read, service)),
     replacesForRoutes: (service) => view((read) => features.replacesForRoutes(read, service)),
     isProxied: (serviceId) => view((read) => features.isProxied(read, serviceId)),
+    planFacts: (service) => view((read) => features.planFacts?.(read, service)),
     obeysBudget: (service) => view((read) => obeysBudget(read, service)),
     areSidecarsAway: (owner) => view((read) => areSidecarsAway(read, owner)),
     budgetWait: (service, task) => view((read) => whyBudgetWaits(read, [task], nowMs, [orchestrationOf(service)])),

@@ -5,6 +5,7 @@ import { pausesOnPreStop } from "../../model/hooks/early-pre-stop.js";
 import { checkResults, fails } from "../../model/ingress/check-results.js";
 import { readinessOf } from "../../model/readiness/readiness.js";
 import { hasFinished } from "../../model/stacks/runs-once.js";
+import { type CrashTolerance, judgeEnd } from "../../model/verdict/crashes.js";
 import { awaitedSibling } from "../../model/volumes/surplus-replicas.js";
 import { hasEnded, isWanted, stateOf } from "../task-rules/task-life.js";
 import { isAnswering, isAvailable, isUp } from "./node-condition.js";
@@ -20,7 +21,7 @@ import {
   wantedTasks,
   wasPlaced,
 } from "./slot.js";
-import { hasFailedIn, isMadeBy, isMadeByUpdate, isOnTrialIn, isResuming } from "./task-marks.js";
+import { hasFailedIn, isExcusedIn, isMadeBy, isMadeByUpdate, isOnTrialIn, isResuming } from "./task-marks.js";
 import type { UpdateSettings } from "./update-settings.js";
 
 export interface SlotProgress {
@@ -38,7 +39,7 @@ export interface SlotProgress {
   readonly isPrimary?: boolean;
   /** Whether it fails a route check. */
   readonly failsCheck?: boolean;
-  /** Whether an earlier attempt has left the slot with this version, which has yet to show that it works. */
+  /** Whether an earlier attempt or an excused crash has left the slot with this version, which has yet to show that it works. */
   readonly isOnTrial?: boolean;
   /** The task that was to replace the slot's old one and failed. */
   readonly failedTaskId: string | undefined;
@@ -60,6 +61,8 @@ export interface ProgressRules {
   /** The update that is in progress, if there is one. */
   readonly update?: string | undefined;
   readonly settings: UpdateSettings;
+  /** Which crashes the update survives. Without it, those that its settings allow. */
+  crashTolerance?(): CrashTolerance;
 }
 
 const CURRENT: SlotProgress = {
@@ -163,8 +166,8 @@ function progressOfUpdated(
   context: ClusterContext,
 ): SlotProgress {
   const { delayMs } = rules.settings;
-  const failed =
-    slot.tasks.find((task) => hasFailedIn(task, update)) ?? (isFailure(slot, made, rules) ? made : undefined);
+  const end = meaningOfEnd(slot, made, rules);
+  const failed = slot.tasks.find((task) => hasFailedIn(task, update)) ?? (end === "failed" ? made : undefined);
   if (failed) {
     const atMs = changedMs(failed);
     return settled(
@@ -172,6 +175,8 @@ function progressOfUpdated(
       context,
     );
   }
+  const isExcused = end === "excused" || isExcusedIn(made, update);
+  if (isExcused && rules.update !== undefined) return progressOfExcused(slot, made, rules, context);
   const changed = changedMs(made);
   if (stateOf(made) === TaskState.RUNNING && isWanted(made) && isAnswering(made, context)) {
     // With start-first, the old task may yet fail to hand over.
@@ -196,12 +201,27 @@ function progressOfUpdated(
   return { ...CURRENT, phase: "under way", awaited, progressMs };
 }
 
-/** Whether the task failed in the update: the update created it, and it ended by itself before it came up or too soon afterwards. */
-export function isFailure(slot: Slot, task: Task, { lastUpdate, settings }: ProgressRules): boolean {
-  if (lastUpdate === undefined || !isMadeBy(task, lastUpdate) || !hasEnded(task) || !isWanted(task)) return false;
-  if (wasInterrupted(task) || hasFinished(task)) return false;
+/** After an excused crash, no further slot is replaced until a later task has outlasted the monitor time. */
+function progressOfExcused(slot: Slot, made: Task, rules: ProgressRules, context: ClusterContext): SlotProgress {
+  const { monitorMs, delayMs } = rules.settings;
+  const task = slot.tasks.findLast((one) => isWanted(one) && rules.isClean(one)) ?? made;
+  const waiting = { isOnTrial: true, progressMs: changedMs(made) };
+  if (!isAvailable(task, context)) return { ...CURRENT, ...waiting, phase: "under way", awaited: task };
+  const upMs = changedMs(task);
+  const busyUntilMs = upMs + Math.max(monitorMs, delayMs);
+  const progressMs = context.nowMs < busyUntilMs ? waiting.progressMs : upMs;
+  return settled({ ...waiting, progressMs, watchedFromMs: upMs, busyUntilMs }, context);
+}
+
+/** Asks the judge about a task that has ended by itself, if the update has created it or has excused its predecessor. */
+export function meaningOfEnd(slot: Slot, task: Task, rules: ProgressRules): ReturnType<typeof judgeEnd> {
+  const { lastUpdate, settings } = rules;
+  if (lastUpdate === undefined || !hasEnded(task) || !isWanted(task)) return undefined;
+  const isRetry = slot.tasks.some((one) => isExcusedIn(one, lastUpdate)) && rules.isClean(task);
+  if (!(isMadeBy(task, lastUpdate) || isRetry) || wasInterrupted(task) || hasFinished(task)) return undefined;
   const upMs = upSinceMs(slot, task);
-  return upMs === undefined || changedMs(task) - upMs <= settings.monitorMs;
+  const isEarly = upMs === undefined || changedMs(task) - upMs <= settings.monitorMs;
+  return judgeEnd({ task, isEarly, isRestarted: mayRestart(slot, task) }, rules.crashTolerance?.() ?? "configured");
 }
 
 function settled(facts: Partial<SlotProgress>, { nowMs }: ClusterContext): SlotProgress {

@@ -5,6 +5,7 @@
 
 import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Version } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { PlanFacts } from "../../model/verdict/facts.js";
 import type { RandomBytes } from "../../store/object-id.js";
 import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
@@ -60,6 +61,8 @@ export interface TaskHooks extends NodeNeeds {
   /** Runs in the same transaction. @returns the label that says which route checks the task has to pass */
   firstCheckResults?(read: StoreReader, task: Task, node: Node): Readonly<Record<string, string>> | undefined;
   readonly strictChecks?: StrictChecks;
+  /** Returns what the running deployment of its stack means for a service. The answer is costly. */
+  planFacts?(read: StoreReader, service: Service): PlanFacts | undefined;
   readonly binding?: VolumeBinding;
   readonly companions?: Companions;
   /** The nodes whose ports 80 and 443 are taken, and the kind of the records that decide it. */

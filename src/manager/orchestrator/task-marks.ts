@@ -12,6 +12,8 @@ import type { Labels } from "./action.js";
 
 const MADE_BY = "tswarm.update";
 const FAILED_IN = "tswarm.update.failed";
+/** Holds the update that has excused the task's crash, and waits for the next task of the slot. */
+const EXCUSED_IN = "tswarm.update.excused";
 /** Holds the update in which the task's slot has to show that it works, before any slot that serves is replaced. */
 export const ON_TRIAL_IN = "tswarm.update.trial";
 /** Marks a task that brings back an interrupted one. It holds the version whose update waits for it. */
@@ -34,6 +36,14 @@ export function madeBy(update: string): Labels {
 
 export function failedIn(update: string): Labels {
   return { [FAILED_IN]: update };
+}
+
+export function excusedIn(update: string): Labels {
+  return { [EXCUSED_IN]: update };
+}
+
+export function isExcusedIn(task: Task, update: string): boolean {
+  return task.annotations?.labels[EXCUSED_IN] === update;
 }
 
 export function isMadeBy(task: Task, update: string): boolean {

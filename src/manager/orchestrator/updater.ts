@@ -1,7 +1,7 @@
 /**
  * Brings the tasks of a service to its newest specification, some slots at a time. The functions are pure: the progress of an update follows
  * from the tasks (slot-progress.ts), and what is to be done next from their sum (update-tally.ts). States and texts are those of SwarmKit; the
- * progress deadline is our own.
+ * progress deadline is our own. The judge says when an update has failed.
  */
 
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
@@ -30,6 +30,7 @@ import {
 import { awaitedChecks } from "../../model/updates/awaited-checks.js";
 import { hasLeftPrevious } from "../../model/updates/last-converged.js";
 import { deadlineText } from "../../model/updates/progress-deadline.js";
+import { judge } from "../../model/verdict/judge.js";
 import { volumeUses } from "../../model/volumes/volume-use.js";
 import { stateOf } from "../task-rules/task-life.js";
 import { successorLabels } from "../task-rules/task-succession.js";
@@ -93,32 +94,40 @@ function continueUpdate(
   budget: UpdateBudget | undefined,
 ): UpdateDecision {
   const { failureAction, maxFailureRatio, deadlineMs, delayMs } = settings;
-  const isMonitored = failureAction !== FailureAction.CONTINUE;
-  // The ratio is a single-precision float on the wire, so it is compared at that precision.
-  if (isMonitored && tally.failed > 0 && Math.fround(tally.failed / tally.total) > maxFailureRatio) {
-    const cause: UpdateCause = { kind: "task-failed", taskId: tally.lastFailure! };
-    return { start: 0, change: failUpdate(service, settings, cause, nowMs) };
-  }
   const { awaited } = tally;
   const status = service.updateStatus!;
   const blocker = (awaited && routeBlocker(service, awaited)) ?? budget?.wait;
+  const obstacle = blocker ?? (awaited && describeBlocker(awaited));
+  const signsMs = [timestampMs(status.startedAt), awaited ? preparedMs(awaited) : 0, budget?.changedMs ?? 0];
+  const isReplaced = tally.old === 0 && tally.underWay === 0;
+  const monitorMs = delayMs >= settings.monitorMs ? delayMs + 1000 : settings.monitorMs;
+  const isMonitored = failureAction !== FailureAction.CONTINUE && tally.watchedFromMs > 0;
+  const doneMs = isMonitored ? tally.watchedFromMs + monitorMs : 0;
+  const update = {
+    failureAction,
+    maxFailureRatio,
+    deadlineMs,
+    slots: tally.total,
+    failedSlots: tally.failed,
+    lastFailedTaskId: tally.lastFailure,
+    stalledSinceMs: obstacle && !isReplaced ? Math.max(tally.lastProgressMs, ...signsMs) : undefined,
+  };
+  const verdict = judge({ service, isConverged: isReplaced && nowMs >= doneMs, update }, nowMs);
+  if (verdict.state === "failed") {
+    const cause: UpdateCause =
+      verdict.cause.kind === "task-failed"
+        ? verdict.cause
+        : { kind: "deadline", deadline: deadlineText(verdict.limitMs), blocker: obstacle! };
+    return { start: 0, change: failUpdate(service, settings, cause, nowMs) };
+  }
   const noted = withUpdate(status, withWait(readUpdate(status), blocker));
   if (noted.message !== status.message) return { start: 0, change: setStatus(service, noted) };
-  if (tally.old === 0 && tally.underWay === 0) {
-    const monitorMs = delayMs >= settings.monitorMs ? delayMs + 1000 : settings.monitorMs;
-    const doneMs = isMonitored && tally.watchedFromMs > 0 ? tally.watchedFromMs + monitorMs : 0;
-    return nowMs < doneMs ? { start: 0, wakeAtMs: doneMs } : { start: 0, change: complete(service, nowMs) };
-  }
+  if (verdict.state === "good") return { start: 0, change: complete(service, nowMs) };
+  if (isReplaced) return { start: 0, wakeAtMs: doneMs };
   const inTurn = Math.min(tally.due, Math.max(0, settings.parallelism - tally.underWay));
   // Members that are away are replaced at once, because the slots under way may be waiting for them.
   const start = budget ? Math.max(inTurn, tally.idle) : inTurn;
-  const obstacle = blocker ?? (awaited && describeBlocker(awaited));
-  if (obstacle === undefined || deadlineMs === Number.POSITIVE_INFINITY) return { start };
-  const signsMs = [timestampMs(status.startedAt), awaited ? preparedMs(awaited) : 0, budget?.changedMs ?? 0];
-  const lateMs = Math.max(tally.lastProgressMs, ...signsMs) + deadlineMs;
-  if (nowMs < lateMs) return { start, wakeAtMs: lateMs };
-  const cause: UpdateCause = { kind: "deadline", deadline: deadlineText(deadlineMs), blocker: obstacle };
-  return { start: 0, change: failUpdate(service, settings, cause, nowMs) };
+  return verdict.deadlineMs === undefined ? { start } : { start, wakeAtMs: verdict.deadlineMs };
 }
 
 /**

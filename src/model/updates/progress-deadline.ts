@@ -4,10 +4,9 @@
  */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { PROGRESS_DEADLINE_LABEL } from "../labels/spec-labels.js";
+import { LIMITS } from "../verdict/limits.js";
 
 export { PROGRESS_DEADLINE_LABEL };
-/** Ten minutes, which is also the default `progressDeadlineSeconds` of a Kubernetes Deployment. */
-export const DEFAULT_PROGRESS_DEADLINE_MS = 600_000;
 
 const UNITS_MS: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 };
 const DURATION = /^(?:\d+(?:\.\d+)?(?:ms|s|m|h))+$/;
@@ -29,7 +28,7 @@ export function parseProgressDeadline(text: string): number | undefined {
 /** The service's progress deadline in milliseconds. A label that cannot be parsed is ignored. */
 export function progressDeadlineMs({ spec }: Service): number {
   const text = spec?.annotations?.labels[PROGRESS_DEADLINE_LABEL];
-  return (text === undefined ? undefined : parseProgressDeadline(text)) ?? DEFAULT_PROGRESS_DEADLINE_MS;
+  return (text === undefined ? undefined : parseProgressDeadline(text)) ?? LIMITS.progressMs;
 }
 
 /** Formats a deadline as people write it, such as "10m" or "1h30m". */

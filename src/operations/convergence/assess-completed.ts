@@ -5,9 +5,10 @@ import { isScheduled } from "../../model/schedules/labels.js";
 import { isJob } from "../../model/service-spec.js";
 import { isComposeServer } from "../../model/stacks/runs-once.js";
 import { isComplete } from "../../model/task-states.js";
+import type { TaskFacts } from "../../model/verdict/facts.js";
 import { createdMs, serviceName } from "../objects.js";
 import { assess } from "./assess.js";
-import { type Progress, type ServiceView, slotKey } from "./view.js";
+import { currentTasks, type Progress, type ServiceView, slotKey } from "./view.js";
 
 /**
  * Returns the progress of a service. A task that has completed and is not to be restarted counts as a success, since
@@ -20,9 +21,8 @@ export function progressOf(view: ServiceView): Progress {
   const tasks = view.tasks.filter((task) => !slots.has(slotKey(task)));
   const rest = assess({ ...view, service: withFewer(view.service, done.length), tasks });
   const wanted = (rest.wanted ?? 0) + done.length;
-  // An update takes a task that ends soon for a failure, and pauses; when all tasks have completed, nothing is left to be done.
   const isAllDone = (rest.wanted ?? 0) === 0 && rest.stopping === 0;
-  const outcome = isAllDone ? { converged: true, failure: undefined } : {};
+  const outcome = isAllDone ? { converged: true } : {};
   const warning = `service ${serviceName(view.service)} has exited with status 0 and is not restarted; the task that exited no longer answers on the service's published port or route; to see why it exited, run "tsctl service logs ${serviceName(view.service)}"`;
   return {
     ...rest,
@@ -31,6 +31,13 @@ export function progressOf(view: ServiceView): Progress {
     ...outcome,
     ...(isComposeServer(view.service.spec) && { warning }),
   };
+}
+
+/** Returns what the judge has to know of a service's tasks. */
+export function taskFacts(view: ServiceView, { completed, wanted, stopping }: Progress): TaskFacts {
+  const facts = { current: currentTasks(view), rollbackWanted: view.rollbackWanted };
+  if (!completed || isJob(view.service.spec)) return facts;
+  return { ...facts, completed: completed === wanted && stopping === 0 ? "all" : "some" };
 }
 
 /** Finds the newest task of each slot that has completed for good. */

@@ -2,8 +2,7 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { isComplete } from "../../model/task-states.js";
-import { createdMs, serviceName } from "../objects.js";
-import { permanentFailure } from "./permanent-failure.js";
+import { createdMs } from "../objects.js";
 import { type Progress, type ServiceView, type SlotProgress, slotKey, slotReason, stoppingTasks } from "./view.js";
 
 export function assessJob(view: ServiceView): Progress {
@@ -15,7 +14,6 @@ export function assessJob(view: ServiceView): Progress {
   const slotCount = slots.length > 0 ? slots.length : undefined;
   const wanted = mode?.$case === "replicatedJob" ? mode.value.totalCompletions : slotCount;
   const stopping = stoppingTasks(view);
-  const reason = permanentFailure(view);
   return {
     slots,
     running: countOf(TaskState.RUNNING),
@@ -24,7 +22,6 @@ export function assessJob(view: ServiceView): Progress {
     wanted,
     stopping,
     converged: wanted !== undefined && completed >= wanted && stopping === 0,
-    failure: reason && `job ${serviceName(service)} does not complete: ${reason}`,
   };
 }
 

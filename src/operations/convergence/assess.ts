@@ -18,15 +18,16 @@ import { isScheduled } from "../../model/schedules/labels.js";
 import { isJob } from "../../model/service-spec.js";
 import { isStoppedByUser } from "../../model/stacks/user-stop.js";
 import { conflictNoteOf, engineWarningOf } from "../../model/status/task-facts.js";
-import { readUpdate, type UpdateFailure, writeUpdateFailure } from "../../model/status/update-report.js";
+import { readUpdate, type UpdateFailure } from "../../model/status/update-report.js";
 import { hasEnded, isRunning, isWanted } from "../../model/task-states.js";
 import { awaitedChecks, startingCheck } from "../../model/updates/awaited-checks.js";
 import { isUpdating } from "../../model/updates/last-converged.js";
+import { progressDeadlineMs } from "../../model/updates/progress-deadline.js";
+import type { Verdict } from "../../model/verdict/verdict.js";
 import { isSurplus } from "../../model/volumes/surplus-replicas.js";
 import { idleText } from "../jobs/wording.js";
 import { createdMs, serviceName } from "../objects.js";
 import { assessJob } from "./assess-job.js";
-import { missingPrivilege, permanentFailure } from "./permanent-failure.js";
 import { type Progress, type ServiceView, type SlotProgress, slotKey, slotReason, stoppingTasks } from "./view.js";
 
 const NOTHING_TO_DO: Progress = {
@@ -36,7 +37,6 @@ const NOTHING_TO_DO: Progress = {
   wanted: 0,
   stopping: 0,
   converged: true,
-  failure: undefined,
 };
 
 export function assess(view: ServiceView): Progress {
@@ -88,7 +88,6 @@ export function assess(view: ServiceView): Progress {
   const stopping = stoppingTasks(view);
   const surplus = new Set(counted.filter((task) => upToDate.has(task.id) && isSurplus(task, counted)).map(slotKey))
     .size;
-  const ended = endedUpdate(view);
   const warnings = [
     warning && `service ${serviceName(service)} has a task ${warning}`,
     checkWarning(service, current),
@@ -106,7 +105,6 @@ export function assess(view: ServiceView): Progress {
     ...(surplus > 0 && { surplus }),
     ...(warnings.length > 0 && !busy && { warning: warnings.join("; ") }),
     converged: !busy && running + surplus === wanted && slots.length === wanted && stopping === 0,
-    failure: ended ? writeUpdateFailure(ended) : busy ? updateFailure(view) : convergenceFailure(view),
   };
 }
 
@@ -151,16 +149,17 @@ export function endedUpdate({ service, rollbackWanted }: ServiceView): UpdateFai
   return isUndone ? { kind: "rolled-back", ...about } : undefined;
 }
 
-/** Returns why an update in progress cannot go on. Failing tasks are no reason, because the cluster decides how that ends. */
-function updateFailure(view: ServiceView): string | undefined {
-  const reason = view.service.updateStatus?.state === UpdateState.UPDATING ? missingPrivilege(view) : undefined;
-  return reason && `the update of service ${serviceName(view.service)} cannot continue: ${reason}`;
+/** Adds when the wait for a service ends, if nothing changes. */
+export function withDeadline(progress: Progress, { deadlineMs }: Verdict, service: Service, nowMs: number): Progress {
+  if (deadlineMs !== undefined) return { ...progress, leftMs: roundedLeftMs(deadlineMs - nowMs) };
+  const stallMs = progressDeadlineMs(service);
+  return isUpdating(service) && Number.isFinite(stallMs) ? { ...progress, progressDeadlineMs: stallMs } : progress;
 }
 
-/** Returns the reason why a service that is not being updated will not converge. */
-function convergenceFailure(view: ServiceView): string | undefined {
-  const reason = permanentFailure(view);
-  return reason && `service ${serviceName(view.service)} failed to start: ${reason}`;
+/** Rounds a time up, so that a display has news every few seconds in the last minute, and once a minute before it. */
+function roundedLeftMs(leftMs: number): number {
+  const stepMs = leftMs > 60_000 ? 60_000 : 5000;
+  return Math.max(1, Math.ceil(leftMs / stepMs)) * stepMs;
 }
 
 /** @param awaited says why the update waits for a running task, which then counts as starting */

@@ -2,10 +2,11 @@
 
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { isJob } from "../../model/service-spec.js";
+import type { Trial } from "../../api/generated/tswarm/v1/verdicts.js";
 import { mayFinish } from "../../model/stacks/runs-once.js";
 import { describeUpdateFailure } from "../../model/status/update-wording.js";
-import { isUpdating } from "../../model/updates/last-converged.js";
+import { judge } from "../../model/verdict/judge.js";
+import type { FailedVerdict } from "../../model/verdict/verdict.js";
 import { atMostOneSetting, namesVolumes } from "../../model/volumes/volume-use.js";
 import { type Connection, unlessStatus } from "../connection.js";
 import { ClientError } from "../failure.js";
@@ -13,11 +14,10 @@ import { listNodes, listTasks, nodeName, serviceName, taskName } from "../object
 import { withFailover } from "../patient-connection.js";
 import { type PollOptions, poll } from "../poll.js";
 import { Status } from "../rpc-status.js";
-import { assess, endedUpdate, surplusText } from "./assess.js";
-import { progressOf } from "./assess-completed.js";
-import { FailedAttempts } from "./failed-attempts.js";
-import { RouteCheckWait } from "./route-check-wait.js";
+import { assess, endedUpdate, surplusText, withDeadline } from "./assess.js";
+import { progressOf, taskFacts } from "./assess-completed.js";
 import { StopWait } from "./stop-wait.js";
+import { failureText } from "./verdict-text.js";
 import { isStopping, outdatedNames, type Progress, type ServiceView } from "./view.js";
 
 /** The service to wait for. */
@@ -53,24 +53,23 @@ export async function untilConverged(
   let convergedAtMs: number | undefined;
   const leftMs = () =>
     convergedAtMs === undefined ? Number.POSITIVE_INFINITY : convergedAtMs + verifyMs - polling.now();
-  const attempts = new FailedAttempts();
+  let trial: Trial | undefined;
   const stops = new StopWait();
-  const checks = new RouteCheckWait();
   const attempt = async () => {
     const seen = await view(withFailover(connection, polling), awaited, nodeNames);
     onView?.(seen);
     const progress = mayFinish(seen.service.spec) ? progressOf(seen) : assess(seen);
+    const { service } = seen;
+    const nowMs = polling.now();
+    const verdict = judge({ service, isConverged: progress.converged, tasks: taskFacts(seen, progress) }, nowMs, trial);
+    trial = verdict.trial;
     // A task may fail and be replaced between two polls.
-    if (attempts.note(seen)) convergedAtMs = undefined;
-    const failure =
-      (progress.failure && (endedUpdateText(seen) ?? progress.failure)) ??
-      repeatedFailure(seen, attempts) ??
-      stops.failure(seen, polling.now()) ??
-      checks.failure(seen, polling.now());
+    if (verdict.hasNewCrash) convergedAtMs = undefined;
+    const failure = verdict.state === "failed" ? waitFailure(verdict, seen) : stops.failure(seen, nowMs);
     if (failure !== undefined) throw new ClientError(failure);
     if (polling.signal.aborted) return undefined;
     if (progress.schedule !== undefined) return progress;
-    onProgress?.(progress);
+    onProgress?.(withDeadline(progress, verdict, service, nowMs));
     const { converged, running, surplus } = progress;
     if (converged && surplus && awaited.needsAllReplicas)
       throw new ClientError(surplusText(awaited.name, running, running + surplus));
@@ -80,24 +79,22 @@ export async function untilConverged(
   return poll(polling, attempt, leftMs);
 }
 
-/** Says how the cluster has given up an update. The failure of a progress has the words that a leader stores. */
-function endedUpdateText(seen: ServiceView): string | undefined {
-  const ended = isJob(seen.service.spec) ? undefined : endedUpdate(seen);
+/** Unlike a deployment, a wait stores no message and undoes nothing. So it names tasks, and says what goes on. */
+function waitFailure(verdict: FailedVerdict, seen: ServiceView): string {
   const taskId = (id: string): string => {
     const task = seen.tasks.find((one) => one.id === id);
     return task ? taskName(task) : id;
   };
-  return ended && describeUpdateFailure(ended, { taskId });
-}
-
-/** Says why a service keeps failing. While an update is in progress, its failure action decides instead. */
-function repeatedFailure(seen: ServiceView, attempts: FailedAttempts): string | undefined {
-  const { service } = seen;
-  const reason = isUpdating(service) ? undefined : attempts.reason(seen);
-  if (reason === undefined) return undefined;
-  const name = serviceName(service);
-  const what = isJob(service.spec) ? `job ${name} does not complete` : `service ${name} failed to start`;
-  return `${what}: ${reason}; the cluster keeps retrying`;
+  switch (verdict.cause.kind) {
+    case "update-ended":
+      return describeUpdateFailure(endedUpdate(seen)!, { taskId });
+    case "crash-loop":
+      return `${failureText(verdict, seen)}; the cluster keeps retrying`;
+    case "check":
+      return `${failureText(verdict, seen)}; to see the log, run "tsctl service logs ${serviceName(seen.service)}"`;
+    default:
+      return failureText(verdict, seen);
+  }
 }
 
 /** Reads a service and everything that its progress depends on. */

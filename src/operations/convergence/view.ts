@@ -4,7 +4,10 @@ import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { nodeNameOrId } from "../../model/nodes/node-name.js";
 import { isOutdated } from "../../model/nodes/node-state.js";
 import { taskRefusal } from "../../model/status/task-report.js";
+import { slotKey } from "../../model/task-states.js";
 import { whyHeldBack } from "../volumes/waiting-task.js";
+
+export { slotKey };
 
 /** The progress of one slot: a replica of a service, or a node of a global service. */
 export interface SlotProgress {
@@ -63,8 +66,10 @@ export interface Progress {
   readonly schedule?: string;
   /** Whether everything that was requested runs, apart from surplus replicas, and nothing else. */
   readonly converged: boolean;
-  /** The reason why the cluster gave up, so that the service will not converge. */
-  readonly failure: string | undefined;
+  /** The time after which the judge fails the version unless its fault ends. It is rounded up. */
+  readonly leftMs?: number | undefined;
+  /** Where no such time runs: how long the update in progress may stall. */
+  readonly progressDeadlineMs?: number | undefined;
 }
 
 /** The state of a service at one moment. */
@@ -93,9 +98,9 @@ export function isStopping({ desiredState, status }: Task): boolean {
   return desiredState > TaskState.COMPLETE && (status?.state ?? 0) <= TaskState.RUNNING;
 }
 
-/** Returns the key of a task's slot: its number, or in a global service the node. */
-export function slotKey({ slot, nodeId }: Task): string {
-  return slot > 0 ? String(slot) : nodeId;
+/** Returns the tasks that have the service's present specification. */
+export function currentTasks({ tasks, upToDate }: Pick<ServiceView, "tasks" | "upToDate">): readonly Task[] {
+  return tasks.filter(({ id }) => upToDate.has(id));
 }
 
 export function outdatedNames(nodes: readonly Node[]): ReadonlyMap<string, string> {

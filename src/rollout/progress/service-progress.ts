@@ -8,7 +8,7 @@ import { isComposeServer } from "../../model/stacks/runs-once.js";
 import { isUnfinished } from "../../model/updates/last-converged.js";
 import { readWorkload } from "../../model/workload.js";
 import { progressOf } from "../../operations/convergence/assess-completed.js";
-import type { Progress, ServiceView } from "../../operations/convergence/view.js";
+import type { Progress, ServiceView, SlotProgress } from "../../operations/convergence/view.js";
 import type { Dependency } from "../stack.js";
 
 export { progressOf };
@@ -44,4 +44,24 @@ export function isConditionMet(condition: Dependency["condition"], service: Serv
 /** Whether the pre-start steps of a service's present version have passed. Until then that version gets no task. */
 export function hasPassedSteps({ tasks, upToDate }: ServiceView, { step, converged }: Progress): boolean {
   return step === undefined && (converged || tasks.some(({ id }) => upToDate.has(id)));
+}
+
+/** Whether a service is on its way, so that waiting for it ends. One that no node suits may stay pending for ever. */
+export function isStarting(progress: Progress): boolean {
+  return !progress.converged && whyPending(progress) === undefined;
+}
+
+/** Returns why a service has tasks that cannot start, while it has none that is on its way; otherwise undefined. */
+export function whyPending({ slots, wanted, stopping, step, completed }: Progress): string | undefined {
+  if (stopping > 0 || step !== undefined) return undefined;
+  if (wanted === undefined) return "it has no task on any node";
+  // A job's running task ends, and may make room for the next.
+  const settled = completed === undefined ? TaskState.RUNNING : TaskState.COMPLETE;
+  const open = slots.filter(({ state }) => state !== undefined && state < settled);
+  return open.every(isHeld) ? open[0]?.reason : undefined;
+}
+
+/** Whether the cluster has said why it does not start the slot's task. */
+function isHeld({ state = TaskState.NEW, reason, reasonKind }: SlotProgress): boolean {
+  return reasonKind ? reasonKind === "hold" : state <= TaskState.PENDING && reason !== "";
 }

@@ -1,14 +1,26 @@
 /** Says which services a deployment restarts. The module is pure. */
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { PlannedService } from "../../api/generated/tswarm/v1/deployments.js";
 import { getOrAdd } from "../../async/get-or-add.js";
+import { isSocketMount } from "../../model/docker/docker-socket.js";
 import { isJob } from "../../model/service-spec.js";
-import { writesToVolume } from "../../model/volumes/writable-mounts.js";
+import type { PlanFacts } from "../../model/verdict/facts.js";
+import { writableMounts, writesToVolume } from "../../model/volumes/writable-mounts.js";
+import { serviceName } from "../../operations/objects.js";
 import { specDifferences } from "../changed-services.js";
 import { replacesTasks } from "../plan/service-change.js";
+import type { RolloutPlan } from "../steps.js";
 
 /** The comparison is slow, and each round asks. */
 const STARTS_TASKS = new WeakMap<PlannedService, boolean>();
+const INDEXES = new WeakMap<RolloutPlan, PlanIndex>();
+
+interface PlanIndex {
+  readonly byName: ReadonlyMap<string, PlannedService>;
+  /** The services that write to a volume, and get new tasks. */
+  readonly writers: readonly PlannedService[];
+}
 
 /** Whether the plan gives a service that keeps running its first tasks, or new ones. */
 export function startsTasks(planned: PlannedService): boolean {
@@ -25,9 +37,29 @@ function differsInTasks({ before, spec, runsOnce }: PlannedService): boolean {
   );
 }
 
-/** Programs crash and answer errors until their database is ready, and nothing tells when it is. */
-export function restartsDatabase(services: readonly PlannedService[]): boolean {
-  return services.some((one) => writesToVolume(one.spec) && startsTasks(one));
+/** @param isWritten whether the deployment has written the service */
+export function planFacts(plan: RolloutPlan, service: Service, isWritten: boolean): PlanFacts {
+  const { byName, writers } = getOrAdd(INDEXES, plan, () => ({
+    byName: new Map(plan.services.map((one) => [one.name, one])),
+    writers: plan.services.filter((one) => writesToVolume(one.spec) && startsTasks(one)),
+  }));
+  const planned = byName.get(serviceName(service));
+  const isJudged = isWritten && !plan.isUndo && !plan.detach && !plan.origin?.restores;
+  return {
+    isUpdate: isJudged && planned !== undefined && replacesVersion(planned) && !isJob(service.spec),
+    restartsDatabase: writers.some((one) => one !== planned && hasOtherVolume(one.spec, service.spec)),
+  };
+}
+
+/** A service that is written although the plan has no change for it gets another attempt. */
+function replacesVersion(planned: PlannedService): boolean {
+  return planned.before !== undefined && !planned.runsOnce && (!planned.spec || startsTasks(planned));
+}
+
+/** A worker that shares the uploads of a web service is not its database. */
+function hasOtherVolume(writer: ServiceSpec | undefined, user: ServiceSpec | undefined): boolean {
+  const shared = writableMounts(user).flatMap(({ source }) => source || []);
+  return writableMounts(writer).some((mount) => !isSocketMount(mount) && !shared.includes(mount.source));
 }
 
 function isStartedFromZero({ mode: before }: ServiceSpec, { mode }: ServiceSpec): boolean {

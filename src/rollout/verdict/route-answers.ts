@@ -3,19 +3,23 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { CheckTaskResponse } from "../../api/generated/tswarm/v1/address_check.js";
 import type { Baseline, Baseline_Route } from "../../api/generated/tswarm/v1/deployments.js";
 import type { CheckResult } from "../../api/generated/tswarm/v1/route_checks.js";
-import { checkResults, fails, passes, storedResults } from "../../model/ingress/check-results.js";
+import { baselineOf } from "../../model/ingress/baseline.js";
+import {
+  answerText,
+  checkResults,
+  fails,
+  isLostPage,
+  passes,
+  storedResults,
+} from "../../model/ingress/check-results.js";
 import { createdMs, isWanted } from "../../model/task-states.js";
+import type { TaskAnswer } from "../../model/verdict/facts.js";
 import type { ServiceView } from "../../operations/convergence/view.js";
 import { serviceName } from "../../operations/objects.js";
 import type { StackView } from "../progress/stack-view.js";
 
 /** What nodes have just answered, by the ids of their tasks. */
 export type FreshAnswers = ReadonlyMap<string, CheckTaskResponse>;
-
-export interface TaskAnswer {
-  readonly task: Task;
-  readonly result: CheckResult;
-}
 
 /** The stored results stand for the further replicas of a large service. */
 const MAX_ASKED_TASKS = 8;
@@ -51,6 +55,21 @@ export function baselineNow({ services }: StackView, fresh: FreshAnswers | undef
       : lastResults(view).map((result) => entryOf([result], false));
   });
   return { routes };
+}
+
+/** Warns of the routes that have lost their page, where that passes the check. */
+export function lostPageWarnings(
+  view: ServiceView,
+  baseline: Baseline | undefined,
+  fresh: FreshAnswers | undefined,
+): readonly string[] {
+  const name = serviceName(view.service);
+  return answersByRoute(view, fresh).flatMap((answers) => {
+    const { goodStatus = 0 } = baselineOf(baseline, name, answers[0]!.result) ?? {};
+    const lost = answers.find(({ result }) => passes(result) && isLostPage(result.status, goodStatus));
+    if (!lost) return [];
+    return `warning: service ${name} ${answerText(lost.result)}, where it answered ${goodStatus} before this release`;
+  });
 }
 
 function checkedTasks({ tasks, downNodes }: ServiceView): Task[] {

@@ -7,7 +7,7 @@ import {
   UpdateStatus_UpdateState as UpdateState,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import type { CheckResult } from "../../../src/api/generated/tswarm/v1/route_checks.js";
-import { isFailure } from "../../../src/manager/orchestrator/slot-progress.js";
+import { meaningOfEnd } from "../../../src/manager/orchestrator/slot-progress.js";
 import { SlotTable } from "../../../src/manager/orchestrator/slot-table.js";
 import { BROKEN_AT_START, BROKEN_LATER, PASSING, REQUIRED, withResult } from "../../check-results.js";
 import {
@@ -191,7 +191,7 @@ test("a task that ends without ever having listened has failed, however late", (
   const fails = (wasSilent: boolean) => {
     const table = new SlotTable(false);
     table.put(silent!);
-    return isFailure(table.get(table.put(ended!, silent, wasSilent))!, ended!, rulesOf(STOP_FIRST));
+    return meaningOfEnd(table.get(table.put(ended!, silent, wasSilent))!, ended!, rulesOf(STOP_FIRST));
   };
-  t.deepEqual([fails(true), fails(false)], [true, false]);
+  t.deepEqual([fails(true), fails(false)], ["failed", undefined]);
 });

@@ -126,17 +126,17 @@ scenario("a broken route does not fail the release of another service", async (t
   t.like(await shop.up(fileOf("w2")), { status: 0, runs: { web: "v1", worker: "w2" } });
 });
 
-scenario("an error from a route that has never worked stays a warning", async (t, shop) => {
+scenario("an error from a route that has never worked fails the release, which stays", async (t, shop) => {
   for (const version of ["v1", "v2"]) {
     shop.build(version, answering(500));
     const up = await shop.up(ONE_REPLICA);
-    t.like(up, { status: 0, runs: { web: version } });
-    t.regex(up.output, /warning.*500/i);
+    t.like(up, { status: 1, runs: { web: version } });
+    t.regex(up.output, /answers 500.*This route has never worked/s);
   }
 });
 
-scenario("a first release waits until its route gives any answer", async (t, shop) => {
-  shop.build("v1", { ...starting(503, NEVER), bootMs: 100 * SECOND });
+scenario("a first release waits until its route answers", async (t, shop) => {
+  shop.build("v1", { ...starting(503, 100 * SECOND), bootMs: 50 * SECOND });
   const up = await shop.up(ONE_REPLICA);
   t.is(up.status, 0);
   t.true(up.seconds >= 100 && up.seconds < DEADLINE_S, `${up.seconds} s`);

@@ -33,7 +33,7 @@ for (const [flags, web, answer] of [
       shop.define("v2", answering(500));
       const deploy = await shop.deploy(only(pulled("v2")), ...flags);
       t.like(deploy, { status: 1, answer, runs: { web } });
-      t.true(deploy.seconds >= 60 && deploy.seconds <= 90, `${deploy.seconds} s`);
+      t.true(deploy.seconds >= 15 && deploy.seconds <= 45, `${deploy.seconds} s`);
       t.regex(
         deploy.output,
         web === "v1" ? /All services run release 1\./ : /shop_web is left at the failed release 2\./,

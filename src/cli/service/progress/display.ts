@@ -1,4 +1,5 @@
 import { TaskState } from "../../../api/generated/docker/swarmkit/v1/types.js";
+import { waitEndText } from "../../../operations/convergence/verdict-text.js";
 import { PREVIOUS_ATTEMPT_PREFIX, type Progress, type SlotProgress } from "../../../operations/convergence/view.js";
 import type { NameOf } from "../../names.js";
 import { Redraw } from "../../render/redraw.js";
@@ -40,7 +41,8 @@ export function progressLines(
 ): string[] {
   const { slots } = progress;
   const shown = slots.length <= maxSlots ? slots : slots.filter(({ reason }) => reason !== "").slice(0, maxSlots);
-  return [`overall: ${progressText(progress)}`, ...shown.map((slot) => slotLine(slot, serviceName, nodeOf))];
+  const end = slots.some(({ reason }) => reason !== "") ? waitEndText(progress) : "";
+  return [`overall: ${progressText(progress)}${end}`, ...shown.map((slot) => slotLine(slot, serviceName, nodeOf))];
 }
 
 /** Says in a few words how far a service is. */
@@ -124,7 +126,7 @@ function logDisplay(terminal: Terminal, serviceName: string, nodeOf: NameOf): Di
       const total = `${serviceName}: ${progressText(progress)}`;
       if (milestones.isNew(progress)) print(total);
       else if (terminal.now() - lastLineMs >= SIGN_OF_LIFE_MS)
-        print(`${waitedText(terminal.now() - beganMs)} for ${total}`);
+        print(`${waitedText(terminal.now() - beganMs)} for ${total}${waitEndText(progress)}`);
       for (const slot of progress.slots) {
         if (slot.state === TaskState.RUNNING) reasons.delete(slot.key);
         // A new attempt has begun; if it fails for the same reason, that is not printed again.

@@ -109,7 +109,8 @@ function causeLines({ deployment, cause, expectsUndo }: FailedDeployment): reado
   const { failure, task, place } = cause;
   const { route } = failure;
   if (route && task) {
-    const { status, route: name } = route.result!;
+    const { status, goodStatus, route: name } = route.result!;
+    const earlier = goodStatus === 0 ? "has never worked" : `was already failing before this ${what}`;
     const isLostPage = status === FORBIDDEN || status === 404;
     const withoutUndo = expectsUndo ? ", so nothing was rolled back" : "";
     const elsewhere = ", so the cause may be in a service that it uses";
@@ -123,7 +124,7 @@ function causeLines({ deployment, cause, expectsUndo }: FailedDeployment): reado
       ...(isLostPage
         ? [`if ${status} is expected there, set the label ${routeLabel(name, "check")} to another path, or to none`]
         : []),
-      ...(route.wasBroken ? [`this route was already failing before this ${what}${withoutUndo}`] : []),
+      ...(route.wasBroken ? [`this route ${earlier}${withoutUndo}`] : []),
       ...(changedServices(deployment).includes(failure.service)
         ? []
         : [`service ${failure.service} itself was not changed${route.wasBroken ? "" : elsewhere}`]),

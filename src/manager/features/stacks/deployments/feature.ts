@@ -1,6 +1,11 @@
 /** The leader carries out the deployments of stacks. See docs/design/deployments.md. */
+import type { Service } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import { DeploymentsService, Deployment_State as State } from "../../../../api/generated/tswarm/v1/deployments.js";
+import { stackOf } from "../../../../model/labels/stack-labels.js";
 import { isOver } from "../../../../model/stacks/deployments.js";
+import type { PlanFacts } from "../../../../model/verdict/facts.js";
+import { planFacts } from "../../../../rollout/verdict/restarts.js";
+import type { StoreReader } from "../../../../store/tables.js";
 import type { Transaction } from "../../../../store/transaction.js";
 import { serviceName } from "../../../calls/names.js";
 import { unaryService } from "../../../calls/unary-service.js";
@@ -8,7 +13,14 @@ import type { Feature } from "../../../feature.js";
 import { servicesOf } from "../../monitoring/history/release-records.js";
 import { lostMigrations } from "../../storage/backups/restore-schema-migrations.js";
 import { LeaderDeployments } from "./leader-deployments.js";
-import { DEPLOYMENT_KINDS, openDeployments, readPlan, saveDeployment } from "./records.js";
+import {
+  activeDeployment,
+  DEPLOYMENT_KINDS,
+  openDeployments,
+  readPlan,
+  runningPlans,
+  saveDeployment,
+} from "./records.js";
 
 export const STACK_DEPLOYMENTS: Feature<LeaderDeployments> = {
   use: {
@@ -26,6 +38,7 @@ export const STACK_DEPLOYMENTS: Feature<LeaderDeployments> = {
   afterRestore: interruptAll,
   // The manager may have been behind, and their writes would end the holds of what the nodes have since got.
   afterForcedStart: interruptAll,
+  tasks: { planFacts: factsOfRunningPlan },
   leader: (context) => new LeaderDeployments(context),
   rpcs: [
     {
@@ -46,6 +59,16 @@ export const STACK_DEPLOYMENTS: Feature<LeaderDeployments> = {
     },
   ],
 };
+
+function factsOfRunningPlan(read: StoreReader, service: Service): PlanFacts | undefined {
+  const stack = stackOf(service);
+  const plan = runningPlans(read).find((one) => one.stack === stack);
+  if (!plan) return undefined;
+  // A write is recorded a moment after it was made.
+  const isPlanned = plan.services.some(({ name, spec }) => name === serviceName(service) && spec !== undefined);
+  const isRecorded = activeDeployment(read, stack)!.changes.some(({ id }) => id === service.id);
+  return planFacts(plan, service, isPlanned || isRecorded);
+}
 
 function interruptAll(tx: Transaction): void {
   for (const one of openDeployments(tx)) saveDeployment(tx, { ...one, state: State.INTERRUPTED }, readPlan(tx, one.id));

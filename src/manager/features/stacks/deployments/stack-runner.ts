@@ -183,8 +183,10 @@ export class StackRunner {
     const plan = this.#planOf(deployment);
     const session = this.#sessionOf(deployment.id);
     const report = (what: Partial<DeploymentReport>): void => session.report(run.deployment.changes.length, what);
+    // The next leader reads the times of the verdicts, so they count from 1970. They must not jump with the clock.
+    const originMs = this.#context.store.clock.now() - performance.now();
     const reporter: RolloutReporter = {
-      now: () => performance.now(),
+      now: () => Math.round(originMs + performance.now()),
       did: () => (performance.now() - this.#savedAtMs < CHECKPOINT_MS ? undefined : this.#save(run.deployment)),
       progress: (states) => report({ services: states.map(deployedService) }),
       warn: (warning) => report({ warning }),

@@ -147,7 +147,7 @@ function planSlot(slot: Slot, facts: RunFacts, model: Task | undefined): SlotPla
   const { rules, view } = facts;
   const slotRules: SlotRules = {
     isClean: () => true,
-    isFailure: () => false,
+    meaningOfEnd: () => undefined,
     update: undefined,
     settings: rules.settings,
   };
