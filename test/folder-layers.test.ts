@@ -231,8 +231,9 @@ const FEATURES: readonly Folder[] = [
   },
   {
     folder: "features/stacks/deployments",
-    imports: `${CORE} serving history deployments/records.ts volumes`,
-    reason: "a deployment has its author's rights, makes a release, and waits for pre-start steps",
+    imports: `${CORE} serving history deployments/records.ts variables volumes`,
+    reason:
+      "a deployment has its author's rights, makes a release, ends the wait of variables, and waits for pre-start steps",
   },
   {
     folder: "features/tasks/budgets",

@@ -32,7 +32,7 @@ export async function readStoredVariables(
   return response ?? { values: {}, version: 0 };
 }
 
-/** Must be called after each full `up` that has succeeded. @throws ClientError */
+/** Marks the variables as deployed, for a full `up` that the leader has not carried out itself. @throws ClientError */
 export async function noteDeployedVariables(
   connection: Connection,
   request: NoteDeployedVariablesRequest,

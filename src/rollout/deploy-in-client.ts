@@ -2,14 +2,21 @@
  * Runs a deployment in the client: beside Docker's managers, with a certificate that is limited to single services, or
  * if the plan is too large to send. Such a deployment ends with the client.
  */
+
+import type { Service } from "../api/generated/docker/swarmkit/v1/objects.js";
 import { Deployment, type DeploymentPlan, Deployment_State as State } from "../api/generated/tswarm/v1/deployments.js";
 import { ReleasesService } from "../api/generated/tswarm/v1/releases.js";
+import { STACK_LABEL } from "../model/labels/stack-labels.js";
 import { changesServices, isOver, releaseState } from "../model/stacks/deployments.js";
+import { recordAtEnd, withDeployedVolumes } from "../model/stacks/stack-record.js";
 import { type Connection, hasStatus } from "../operations/connection.js";
 import { ClientError } from "../operations/failure.js";
 import { lacksReleases, NO_RELEASES } from "../operations/history/releases.js";
+import { listServices } from "../operations/objects.js";
 import { poll } from "../operations/poll.js";
+import { noteDeployedVariables } from "../operations/project-variables.js";
 import { Status } from "../operations/rpc-status.js";
+import { changeStackRecord, replaceStackRecord } from "../operations/stack-record.js";
 import { DeploymentRun } from "./deployment-run.js";
 import type { DeploymentWatcher } from "./submit.js";
 
@@ -19,6 +26,8 @@ export async function deployInClient(
   plan: DeploymentPlan,
   watcher: DeploymentWatcher,
 ): Promise<Deployment> {
+  if (!(await recordBeginning(connection, plan)))
+    return Deployment.fromPartial({ stack: plan.stack, state: State.OUTDATED });
   const release = await beginRelease(connection, plan, watcher);
   const run = new DeploymentRun(
     connection,
@@ -29,7 +38,48 @@ export async function deployInClient(
   const outcome = await untilNextState(run, watcher);
   await finishRelease(connection, plan, outcome, watcher);
   if (outcome.failure) await watcher.failed(outcome);
-  return isOver(outcome) ? outcome : untilNextState(run, watcher);
+  const ended = isOver(outcome) ? outcome : await untilNextState(run, watcher);
+  await recordEnd(connection, plan, ended, watcher);
+  return ended;
+}
+
+/** @returns false if the record has changed since the plan was made */
+async function recordBeginning(connection: Connection, { stack, record: planned }: DeploymentPlan): Promise<boolean> {
+  if (!planned?.begun) return true;
+  const record = withDeployedVolumes(planned.begun, await servicesOf(connection, stack));
+  try {
+    return (await replaceStackRecord(connection, stack, { record, version: planned.version })) !== undefined;
+  } catch (error) {
+    // A limited certificate may not write the record.
+    if (hasStatus(error, Status.PERMISSION_DENIED)) return true;
+    throw error;
+  }
+}
+
+/** The services have changed in any case, so a failure is only a warning. */
+async function recordEnd(
+  connection: Connection,
+  plan: DeploymentPlan,
+  ended: Deployment,
+  { warn }: DeploymentWatcher,
+): Promise<void> {
+  const { stack, record: planned, deployedVariables } = plan;
+  try {
+    const services = await servicesOf(connection, stack);
+    await changeStackRecord(connection, stack, (record) => recordAtEnd(record, planned, ended, services));
+    if (ended.state === State.SUCCEEDED && deployedVariables)
+      await noteDeployedVariables(connection, deployedVariables);
+  } catch (error) {
+    if (!(error instanceof ClientError)) throw error;
+    if (hasStatus(error, Status.PERMISSION_DENIED)) return;
+    warn(
+      `the record of ${stack} could not be updated: ${error.message}; the services are not affected, and the next deployment updates the record`,
+    );
+  }
+}
+
+function servicesOf(connection: Connection, stack: string): Promise<readonly Service[]> {
+  return listServices(connection, { labels: { [STACK_LABEL]: stack } });
 }
 
 async function untilNextState(

@@ -46,6 +46,7 @@ export async function submitDeployment(
   try {
     await connection.call(DeploymentsService.submit, request);
   } catch (error) {
+    if (hasStatus(error, Status.PERMISSION_DENIED) && plan.record?.isRequired) throw error;
     // Docker's managers run no deployments, and a certificate that is limited to single services may not submit one.
     if (hasStatus(error, Status.UNIMPLEMENTED) || hasStatus(error, Status.PERMISSION_DENIED)) return undefined;
     // gRPC refuses a message beyond the limit of a connection with this code too.

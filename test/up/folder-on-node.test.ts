@@ -92,8 +92,8 @@ test("files in place are compared, and are in no release", (t) => {
 
 test("a file that 0.5.0 did not follow belongs to the application", (t) => {
   const { directory, first } = onItsNode(t, "db.json", ...MIXED);
-  const next = plan(directory, APPLICATION, { ...running(first), recorded: { paths: first.recorded.paths } });
-  t.deepEqual(next.recorded.kept, ["./db.json"]);
+  const next = plan(directory, APPLICATION, { ...running(first), recorded: { ...first.recorded, kept: undefined } });
+  t.deepEqual(next.recorded.kept?.names, ["./db.json"]);
   t.deepEqual(next.stack.services, first.stack.services);
 });
 

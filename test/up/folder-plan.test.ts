@@ -4,11 +4,11 @@ import { join } from "node:path";
 import test from "ava";
 import { hostConfigMounts } from "../../src/agent/runtime/docker/container-mounts.js";
 import { MAX_PROJECT_BYTES } from "../../src/model/stacks/project-files-archive.js";
+import type { PathDecision } from "../../src/model/stacks/stack-record.js";
 import { mountsOf } from "../../src/model/workload.js";
 import { obsoleteObjects } from "../../src/rollout/clean-up.js";
 import { withContainer } from "../../src/stacks/compose/meaning/changes.js";
 import { openCheckout } from "../../src/stacks/project/checkout.js";
-import type { PathDecision } from "../../src/stacks/project/paths-record.js";
 import type { FolderPlan } from "../../src/stacks/project/plan.js";
 import { deployed, plan as planServices } from "../stacks/deploy/shop.js";
 import {

@@ -4,6 +4,7 @@ import { dirname, join } from "node:path";
 import type { ExecutionContext } from "ava";
 import { mountAt, partsOf, projectFilesProblem, projectMounts } from "../../src/model/stacks/project-files.js";
 import { type ProjectFile, unpackFiles } from "../../src/model/stacks/project-files-archive.js";
+import { NO_PATHS, type PathDecision } from "../../src/model/stacks/stack-record.js";
 import { pinnedTargets } from "../../src/model/volumes/volume-directories.js";
 import { slotUser, volumeUses } from "../../src/model/volumes/volume-use.js";
 import { containerOf } from "../../src/model/workload.js";
@@ -14,7 +15,6 @@ import { precedentOf } from "../../src/stacks/project/earlier-mounts.js";
 import type { FolderOnNode, PathFacts, PathState } from "../../src/stacks/project/facts.js";
 import { pathOfName } from "../../src/stacks/project/names.js";
 import { findUses } from "../../src/stacks/project/path-uses.js";
-import type { PathDecision } from "../../src/stacks/project/paths-record.js";
 import { type FolderPlan, planFolder } from "../../src/stacks/project/plan.js";
 import { temporaryDirectory } from "../temporary-directory.js";
 
@@ -60,7 +60,7 @@ export function plan(directory: string, mounts: Mounts, given: Given = {}): Fold
   const checkout = openCheckout(directory, env);
   const none = new Map<string, never>();
   const nodeNames = new Map([["n1", "host1"]]);
-  const empty = { recorded: { paths: [] }, live: none, origins: none, pins: none, onNodes: none, nodeNames };
+  const empty = { recorded: NO_PATHS, live: none, origins: none, pins: none, onNodes: none, nodeNames };
   const { uses, obstacles } = findUses(stack, checkout, directory, precedentOf({ ...empty, ...known }, inPlace));
   const decisions = new Map(Object.entries(says).map(([name, one]) => [pathOfName(name, checkout), one]));
   return planFolder(

@@ -3,19 +3,14 @@ import test from "ava";
 import { type KeptRecord, planKept } from "../../src/agent/volumes/kept-plan.js";
 import { Mount, Mount_Type as MountType } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { keptVolumeProblem } from "../../src/diagnosis/volumes/kept-volumes.js";
-import { IMAGE_VOLUME_LABEL, KEPT_MS } from "../../src/model/volumes/image-volumes.js";
+import { IMAGE_VOLUME_LABEL, KEPT_MS, lastingMounts } from "../../src/model/volumes/image-volumes.js";
 import { slotUser, volumeUses } from "../../src/model/volumes/volume-use.js";
 import { mountsOf } from "../../src/model/workload.js";
 import { snapshotOf } from "../../src/operations/snapshot/cluster-snapshot.js";
 import { mountToBringBack } from "../../src/operations/volumes/bring-back.js";
 import { type KeptCopy, NO_COPIES } from "../../src/operations/volumes/filled-copies.js";
 import type { StackService } from "../../src/rollout/stack.js";
-import {
-  lastingMounts,
-  takesImageVolumes,
-  withEarlierVolumes,
-  withImageVolumes,
-} from "../../src/stacks/project/replica-volumes.js";
+import { takesImageVolumes, withEarlierVolumes, withImageVolumes } from "../../src/stacks/project/replica-volumes.js";
 import { NOW_MS, node, service, task } from "../diagnosis/sample-cluster.js";
 import { checkoutWith, plan } from "./folder-plans.js";
 

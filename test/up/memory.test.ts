@@ -4,63 +4,23 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
+import type { RecordedPath } from "../../src/api/generated/tswarm/v1/stack_records.js";
 import { systemClock } from "../../src/async/clock.js";
-import { openConnection } from "../../src/client/open-connection.js";
 import { PINS } from "../../src/manager/features/storage/volumes/records.js";
 import { isOnNode } from "../../src/manager/task-rules/task-life.js";
 import { specChanges } from "../../src/model/history/spec-changes.js";
 import { EXISTING_VOLUMES_LABEL } from "../../src/model/labels/task-label.js";
 import { OVERRIDES_LABEL } from "../../src/model/stacks/compose-meaning.js";
-import { PATHS_LABEL, REPLICA_VOLUMES_LABEL } from "../../src/model/stacks/project-volumes.js";
+import { recordIn } from "../../src/model/stacks/record-config.js";
+import { NO_PATHS } from "../../src/model/stacks/stack-record.js";
 import { oneLine } from "../../src/model/text/message-parts.js";
 import { mountsOf } from "../../src/model/workload.js";
-import { ClientError } from "../../src/operations/failure.js";
-import { findPathsConfig, labelIn, pathsIn, writeLabel, writePaths } from "../../src/stacks/project/paths-record.js";
-import { earlierMounts, rememberMounts } from "../../src/stacks/project/replica-record.js";
+import { changeStackRecord } from "../../src/operations/stack-record.js";
 import { expectStatus } from "../cli/run.js";
 import { serveVolumes } from "../cli/serve-volumes.js";
 import { WITHOUT_HEARTBEATS } from "../manager/manager-group.js";
 import { TestCluster } from "../manager/test-cluster.js";
 import { temporaryDirectory } from "../temporary-directory.js";
-
-test("writers of the config keep each other's labels, and only other paths are a conflict", async (t) => {
-  const { socket } = await TestCluster.start(t, 0);
-  const connection = openConnection({ kind: "unix", path: socket }, { timeoutMs: 30_000 });
-  t.teardown(() => connection.close());
-  const read = () => findPathsConfig(connection, "shop");
-  const add = (label: string) => writeLabel(connection, "shop", label, (text = "") => `${text}x`);
-  const pathsOf = (name: string) => ({ paths: [{ name, isFile: false }] });
-  await writeLabel(connection, "shop", "a", () => undefined);
-  t.is(await read(), undefined);
-  await Promise.all(["a", "b", "a"].map(add));
-  t.deepEqual(pathsIn(await read()), { paths: [] });
-  await writePaths(connection, "shop", undefined, pathsOf("./data"));
-  await t.throwsAsync(writePaths(connection, "shop", undefined, pathsOf("./other")), {
-    message: /another deployment/,
-  });
-  await writeLabel(connection, "shop", "b", () => undefined);
-  const config = await read();
-  t.deepEqual([labelIn(config, "a"), labelIn(config, "b"), pathsIn(config)], ["xx", undefined, pathsOf("./data")]);
-});
-
-test("a damaged record of where the data is counts as an error, not as empty, and is not overwritten", async (t) => {
-  const connection = (await TestCluster.start(t, 0)).connect(t);
-  const labels = [PATHS_LABEL, REPLICA_VOLUMES_LABEL];
-  const damaged = { instanceOf: ClientError, message: /damaged/ };
-  for (const text of ["[{", "{}"]) {
-    for (const label of labels) await writeLabel(connection, "shop", label, () => text);
-    const config = await findPathsConfig(connection, "shop");
-    t.throws(() => pathsIn(config), damaged);
-    t.throws(() => earlierMounts(config, []), damaged);
-    await t.throwsAsync(writePaths(connection, "shop", config, { paths: [] }), damaged);
-    await rememberMounts(connection, "shop", []);
-    const after = await findPathsConfig(connection, "shop");
-    t.deepEqual(
-      labels.map((label) => labelIn(after, label)),
-      [text, text],
-    );
-  }
-});
 
 async function start(t: ExecutionContext, db: object, stack = "shop") {
   const cluster = await TestCluster.start(t, 1, { clock: systemClock, ...WITHOUT_HEARTBEATS });
@@ -145,19 +105,19 @@ test("a folder on which no task has run is not missed, unlike one of 0.5.0, of a
   await up("--strict");
   await down();
   const connection = cluster.connect(t);
+  const writePaths = (paths: readonly RecordedPath[]) =>
+    changeStackRecord(connection, "shop", (record) => ({ ...record, paths: { ...NO_PATHS, paths } }));
   const paths = [{ name: "./data", isFile: false }];
-  await writePaths(connection, "shop", await findPathsConfig(connection, "shop"), { paths });
+  await writePaths(paths);
   t.regex(oneLine(await up("", 1)), GONE);
   const inPlace = { nodeId: "removed", source: "/srv/shop/data", isPinned: false };
-  await writePaths(connection, "shop", await findPathsConfig(connection, "shop"), {
-    paths: [{ ...paths[0]!, inPlace }],
-  });
+  await writePaths([{ ...paths[0]!, inPlace }]);
   t.regex(await up("", 1), /is lost, because it was in \/srv\/shop\/data on a node that was removed/);
   const nodeId = cluster.manager.store
     .view((read) => read.all("node"))
     .find((one) => one.description?.hostname === "host1")!.id;
   const unpinned = { ...paths[0]!, inPlace: { ...inPlace, nodeId, isPinned: true } };
-  await writePaths(connection, "shop", await findPathsConfig(connection, "shop"), { paths: [unpinned] });
+  await writePaths([unpinned]);
   t.regex(
     oneLine(await up("", 1)),
     /on node host1 \(\/srv\/shop\/data\), but is no longer pinned .*; to pin the data to node host1 again, run "tsctl volume pin \S+ --node host1"/,
@@ -173,7 +133,7 @@ for (const maker of ["this release", "0.5.0"]) {
     await up("", 0, env);
     if (maker === "0.5.0") await run("config rm shop.project-paths");
     await down();
-    t.notRegex(JSON.stringify(configs()), /hunter2|127\.0/);
+    t.notRegex(JSON.stringify([configs(), configs().map(recordIn)]), /hunter2|127\.0/);
     const refusal = await up("--strict", 1);
     t.regex(refusal, /variable PW is no longer set, which would change env PASSWORD of service shop_db\n/);
     t.regex(refusal, /variable BIND is no longer set/);

@@ -86,7 +86,7 @@ test("a file that was restored on another node stays as it is there, also when i
 function keptOf(t: ExecutionContext, file: string, content: string): readonly string[] | undefined {
   const directory = checkoutWith(t, file);
   writeFileSync(join(directory, "db"), content);
-  return takenOver(directory, { a: ["./db:/db", "./db-wal:/db-wal"] }, PINNABLE).recorded.kept;
+  return takenOver(directory, { a: ["./db:/db", "./db-wal:/db-wal"] }, PINNABLE).recorded.kept?.names;
 }
 
 test("an SQLite database belongs to the application, unless git tracks it", (t) => {

@@ -1,6 +1,7 @@
 /** Lists the data that services and projects have on a node. The module is pure. */
 import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { RecordedPath } from "../../api/generated/tswarm/v1/stack_records.js";
 import { tiedNode } from "../../model/nodes/node-ties.js";
 import { volumeName } from "../../model/stacks/project-volumes.js";
 import { hasEnded } from "../../model/task-states.js";
@@ -18,7 +19,6 @@ import { mountsOf } from "../../model/workload.js";
 import { byName, serviceName } from "../../operations/objects.js";
 import type { Pins } from "../../operations/volumes/pins.js";
 import { heldBy } from "../../operations/volumes/volume-states.js";
-import type { RecordedPath } from "../../stacks/project/paths-record.js";
 
 export interface NodeFacts {
   readonly node: Node;

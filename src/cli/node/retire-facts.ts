@@ -1,13 +1,11 @@
 /** Reads what the cluster knows of a node's data. It asks the node nothing, so it also works for a dead one. */
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { attempt } from "../../async/attempt.js";
 import { stackOf } from "../../model/labels/stack-labels.js";
 import { PATHS_CONFIG_SUFFIX, pathsConfigName } from "../../model/stacks/project-volumes.js";
+import { recordIn } from "../../model/stacks/record-config.js";
 import type { Connection } from "../../operations/connection.js";
-import { ClientError } from "../../operations/failure.js";
 import { listConfigs, listNodes, listServices, listTasks } from "../../operations/objects.js";
 import { listPins } from "../../operations/volumes/pins.js";
-import { pathsIn } from "../../stacks/project/paths-record.js";
 import type { NodeFacts } from "./retire-data.js";
 
 export async function observeNode(connection: Connection, node: Node): Promise<NodeFacts> {
@@ -25,7 +23,7 @@ export async function observeNode(connection: Connection, node: Node): Promise<N
     if (!name.endsWith(PATHS_CONFIG_SUFFIX)) return [];
     const project = stacks.get(name) ?? name.slice(0, -PATHS_CONFIG_SUFFIX.length);
     // A damaged config is for the next `up` to report. The mounts of the services still show the paths.
-    return attempt(() => pathsIn(config), ClientError)?.paths.map((path) => ({ ...path, project })) ?? [];
+    return recordIn(config)?.paths?.paths.map((path) => ({ ...path, project })) ?? [];
   });
   return { node, nodes, services, tasks, pins, paths };
 }

@@ -1,9 +1,11 @@
 /** Carries out the plan of `tsctl node retire --restore`. Each step can be repeated. */
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import type { Node, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { RecordedPath } from "../../api/generated/tswarm/v1/stack_records.js";
 import { VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { isDown } from "../../model/nodes/node-state.js";
 import { withoutTie } from "../../model/nodes/node-ties.js";
+import { withEachPath } from "../../model/stacks/stack-record.js";
 import { serverMounts } from "../../model/volumes/server-mounts.js";
 import { withSideFiles } from "../../model/volumes/side-files.js";
 import { atMostOneSetting } from "../../model/volumes/volume-use.js";
@@ -13,7 +15,7 @@ import { ClientError } from "../../operations/failure.js";
 import { findNode, nodeName, serviceName } from "../../operations/objects.js";
 import type { PollOptions } from "../../operations/poll.js";
 import { changeService } from "../../operations/services/change-service.js";
-import { findPathsConfig, pathsIn, writePaths } from "../../stacks/project/paths-record.js";
+import { changeStackRecord } from "../../operations/stack-record.js";
 import { CommandError, ExitCode } from "../failure.js";
 import type { Invocation } from "../invocation.js";
 import { followOperation, tell } from "../volume/follow-operation.js";
@@ -123,14 +125,11 @@ async function lift(connection: Connection, node: Node, services: readonly Plann
 /** Lets the next `tsctl up` of a project offer its checkout in place of a path. */
 async function recordLoss(connection: Connection, { project, name }: PlannedData): Promise<void> {
   if (!project) return;
-  const config = await findPathsConfig(connection, project);
-  const recorded = pathsIn(config);
-  const paths = recorded.paths.map((path) =>
+  const givenUp = (path: RecordedPath): RecordedPath =>
     path.inPlace && withSideFiles(name).includes(path.inPlace.source)
-      ? { ...path, inPlace: { ...path.inPlace, isGivenUp: true as const } }
-      : path,
-  );
-  await writePaths(connection, project, config, { ...recorded, paths });
+      ? { ...path, inPlace: { ...path.inPlace, isGivenUp: true } }
+      : path;
+  await changeStackRecord(connection, project, (record) => withEachPath(record, givenUp));
 }
 
 /** @returns a line for each service that does not run */

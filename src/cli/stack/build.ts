@@ -34,6 +34,7 @@ export async function buildStack(
   connection: Connection,
   loaded: LoadedStack,
   unwatched: Terminal = invocation.terminal,
+  earlier?: EarlierBuilds,
 ): Promise<ReadonlyMap<string, ClusterImage>> {
   const [{ nodes }, { stack, live }] = await Promise.all([
     connection.call(ControlService.listNodes, { filters: undefined }),
@@ -46,10 +47,14 @@ export async function buildStack(
   }
   // Conflicts are checked before the builds, which may take long.
   checkConflicts(stack, live);
-  return buildImages(invocation, connection, stack, { nodes, live: live.services, unwatched });
+  return buildImages(invocation, connection, stack, { nodes, live: live.services, unwatched, earlier });
 }
 
+/** The images that a command has built, by the text of their builds. It reuses them when it plans again. */
+export type EarlierBuilds = Map<string, ReadonlyMap<string, ClusterImage>>;
+
 export interface BuildOptions {
+  readonly earlier?: EarlierBuilds | undefined;
   readonly nodes: readonly Node[];
   readonly live: readonly Service[];
   readonly unwatched?: Terminal;
@@ -64,10 +69,12 @@ export async function buildImages(
   invocation: Invocation,
   connection: Connection,
   stack: Stack,
-  { nodes, live, unwatched = invocation.terminal, args = [], progress = "auto" }: BuildOptions,
+  { nodes, live, earlier, unwatched = invocation.terminal, args = [], progress = "auto" }: BuildOptions,
 ): Promise<ReadonlyMap<string, ClusterImage>> {
   const { terminal } = invocation;
   const { builds, warnings } = planBuilds(stack, nodes, live, readDockerfile);
+  const key = JSON.stringify(builds);
+  if (earlier?.has(key)) return earlier.get(key)!;
   printWarnings(terminal, warnings);
   builds.forEach(checkContext);
   printWarnings(unwatched, certificateWarnings(invocation, builds));
@@ -92,6 +99,7 @@ export async function buildImages(
     );
     for (const name of names) images.set(name, image);
   }
+  earlier?.set(key, images);
   return images;
 }
 

@@ -5,13 +5,17 @@ import { addWaitFlags } from "../service/progress/wait.js";
 import { planRelease, WATCH_MS } from "../up/release.js";
 import { addDeploymentFlags, beginDeployment, deployLoaded } from "./deploy.js";
 import { addStackFileFlags, addStackImageFlags, readStack } from "./load.js";
+import { PlanBasis, withCurrentBasis } from "./plan-basis.js";
 
 const deployStack: Action = async (given) => {
   const run = await beginDeployment(given);
   const stack = await readStack(run.invocation);
   const connection = await given.connect();
-  const { command, adjust } = await planRelease(run, connection, stack);
-  return deployLoaded(command, connection, stack, { builds: given.flags.build === true, adjust });
+  return withCurrentBasis(given, async () => {
+    const basis = await PlanBasis.read(connection, stack.name);
+    const { command, adjust } = await planRelease(run, connection, stack);
+    return deployLoaded(command, connection, stack, { builds: given.flags.build === true, basis, adjust });
+  });
 };
 
 /** Defines `tsctl stack deploy` and its flags. */

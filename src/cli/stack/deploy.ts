@@ -2,6 +2,7 @@
 
 import type { Command } from "commander";
 import type { DeploymentPlan } from "../../api/generated/tswarm/v1/deployments.js";
+import type { RecordEdits } from "../../model/stacks/stack-record.js";
 import type { Connection } from "../../operations/connection.js";
 import { ClientError, unlessFailed } from "../../operations/failure.js";
 import { checkLevel, raiseLevel } from "../../operations/levels.js";
@@ -23,10 +24,12 @@ import { printWarnings } from "../render/warnings.js";
 import { markAnswers } from "../short-help.js";
 import { watchLeftFiles } from "../up/left-files.js";
 import { reportAddresses } from "./addresses/report.js";
+import type { EarlierBuilds } from "./build.js";
 import { composeWarnings } from "./compose-warnings.js";
 import { StackDisplay } from "./display.js";
 import { ENDING_HOLDS, NO_UNDO, refuseHeldImages, settleHolds } from "./holds.js";
 import { type LoadedStack, planStack, readResolve } from "./load.js";
+import type { PlanBasis } from "./plan-basis.js";
 import { driftLines, pauseLines, planSummary, rightsLines, upToDateText } from "./plan-text.js";
 import { addMessageFlag, originOf, type ReleaseSource, readSource } from "./release-origin.js";
 import { carryOut, type DeploymentOutcome, leftoversText, readSettings, withCurrentPlan } from "./run-deployment.js";
@@ -40,11 +43,16 @@ export interface DeploymentCommand {
   readonly given: Invocation;
   readonly settings: DeploymentSettings;
   readonly source: ReleaseSource;
+  readonly earlierBuilds: EarlierBuilds;
   checkStrict(outcome: string): void;
 }
 
 export interface DeploymentStages {
   readonly builds: boolean;
+  readonly basis: PlanBasis;
+  /** What becomes of the stack's record. */
+  readonly edits?: readonly RecordEdits[];
+  readonly deployedVariables?: DeploymentPlan["deployedVariables"];
   /** Runs once, when all checks have passed. */
   readonly beforeChanges?: (plan: StackPlan) => Promise<void>;
   /** Runs in its place when the plan had to be made again. */
@@ -83,6 +91,7 @@ export async function beginDeployment(given: Invocation, folder?: string): Promi
     given,
     invocation,
     checkStrict,
+    earlierBuilds: new Map(),
     settings: { ...settings, rollsBack },
     source: await readSource(invocation, folder),
   };
@@ -90,16 +99,18 @@ export async function beginDeployment(given: Invocation, folder?: string): Promi
 
 /** Builds, plans and deploys a stack. @returns the exit status @throws ClientError */
 export async function deployLoaded(
-  { given, invocation, checkStrict, settings, source }: DeploymentCommand,
+  { given, invocation, checkStrict, settings, source, earlierBuilds }: DeploymentCommand,
   connection: Connection,
   stack: LoadedStack,
-  { builds, beforeChanges, afterNewPlan, adjust, aroundRollout = (rollOut) => rollOut() }: DeploymentStages,
+  stages: DeploymentStages,
 ): Promise<number> {
+  const { builds, basis, edits = [], deployedVariables } = stages;
+  const { beforeChanges, afterNewPlan, adjust, aroundRollout = (rollOut) => rollOut() } = stages;
   const flags = new FlagReader(invocation.flags);
   const beganMs = invocation.terminal.now();
   const raisesLevel = await checkLevel(connection);
   const built = builds
-    ? await (await import("./build.js")).buildStack(invocation, connection, stack, given.terminal)
+    ? await (await import("./build.js")).buildStack(invocation, connection, stack, given.terminal, earlierBuilds)
     : undefined;
   const display = new StackDisplay(invocation, flags.isSet("--quiet"), given.terminal);
   const [prunes, isImagesOnly] = [flags.isSet("--prune"), flags.isSet("--images-only")];
@@ -111,6 +122,7 @@ export async function deployLoaded(
     ignoreOrder: flags.isFalse("--wait-order"),
   };
   return withCurrentPlan(stack.name, display, async () => {
+    await basis.check();
     const { plan, live } = await planStack(invocation, connection, stack, built, undefined, (...planned) => {
       if (!flags.isSet("--allow-privileges")) refusePrivileges(newRights(...planned));
     });
@@ -148,7 +160,8 @@ export async function deployLoaded(
       ...(wasHeld && ENDING_HOLDS),
       origin,
     });
-    const deployment = (await adjust?.(ofFiles, plan, display)) ?? ofFiles;
+    const adjusted = (await adjust?.(ofFiles, plan, display)) ?? ofFiles;
+    const deployment: DeploymentPlan = { ...adjusted, ...basis.planWith(edits), deployedVariables };
     const leftFiles = await watchLeftFiles(
       connection,
       deployment.services.map(({ spec, before }) => spec && before),

@@ -1,15 +1,13 @@
 /** What a full deployment has to check and to record, if the project's variables may be stored in the cluster. */
+
+import type { NoteDeployedVariablesRequest } from "../../api/generated/tswarm/v1/project_variables.js";
 import { readWorkload } from "../../model/workload.js";
 import type { Connection } from "../../operations/connection.js";
-import { ClientError } from "../../operations/failure.js";
-import { noteDeployedVariables } from "../../operations/project-variables.js";
 import { type LiveObjects, nameOf, stackOf } from "../../rollout/plan/live-stack.js";
 import type { Stack, StackService } from "../../rollout/stack.js";
 import { variablesOfImages } from "../../stacks/compose/images-only.js";
 import { shortList } from "../../stacks/compose/warnings.js";
 import { readVariableNames } from "../../stacks/project/variable-names.js";
-import type { Invocation } from "../invocation.js";
-import { printWarnings } from "../render/warnings.js";
 import { overriddenNames, type StoredProject } from "./stored-variables.js";
 
 /** Lists the variables that services get from the lines of `.env`, which `up` remembers like those that it fills in. */
@@ -45,26 +43,17 @@ export async function lostWithDotenv(
   });
 }
 
-/** Ends the wait of the stored changes. The deployment has succeeded, so a failure is only a warning. */
-export async function noteDeployment(
-  { terminal }: Invocation,
-  connection: Connection,
+/** Says which stored changes no longer wait once a full deployment has succeeded. */
+export function deployedVariables(
   { project, version }: StoredProject,
   used: Iterable<string>,
-): Promise<void> {
-  try {
-    await noteDeployedVariables(connection, {
-      project: project.name,
-      version,
-      imageNames: [...variablesOfImages(project)],
-      overriddenNames: [...overriddenNames(project, used)],
-    });
-  } catch (error) {
-    if (!(error instanceof ClientError)) throw error;
-    printWarnings(terminal, [
-      `the stored variables were deployed, but could not be marked as deployed; ${error.message}; the only effect is that "tsctl env ls" may still show the variables as waiting for "tsctl up"`,
-    ]);
-  }
+): NoteDeployedVariablesRequest {
+  return {
+    project: project.name,
+    version,
+    imageNames: [...variablesOfImages(project)],
+    overriddenNames: [...overriddenNames(project, used)],
+  };
 }
 
 function environmentNames(spec: StackService["spec"] | undefined): readonly string[] {

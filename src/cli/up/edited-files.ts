@@ -7,6 +7,7 @@ import { containerOf } from "../../model/workload.js";
 import type { Connection } from "../../operations/connection.js";
 import { ClientError, unlessFailed } from "../../operations/failure.js";
 import { findNode, listServices, SELF } from "../../operations/objects.js";
+import { readStackRecord } from "../../operations/stack-record.js";
 import { nameOf, readLiveObjects } from "../../rollout/plan/live-stack.js";
 import { loadStack } from "../../stacks/compose/load.js";
 import { shortList } from "../../stacks/compose/warnings.js";
@@ -81,7 +82,7 @@ async function findEdited(
   const active = load(project.profiles);
   const loaded = active.inactive?.some((name) => running.has(name)) ? load(["*"]) : active;
   const checkout = openCheckout(project.projectDirectory, terminal.env);
-  const earlier = await readEarlier(connection, loaded.name, services);
+  const earlier = await readEarlier(connection, (await readStackRecord(connection, loaded.name)).record, services);
   const { uses } = findUses(loaded, checkout, project.projectDirectory, precedentOf(earlier, undefined));
   if (uses.length === 0 && !loaded.payloadSources?.length) return new Map();
   const ownNodeId = isThisNode(settings.socket) ? (await unlessFailed(findNode(connection, SELF)))?.id : undefined;

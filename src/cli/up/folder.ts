@@ -1,9 +1,11 @@
 /** The stage of `tsctl up` that plans how the mounted paths of a project reach the nodes, and asks what is unclear. */
 
+import { isDeepStrictEqual } from "node:util";
 import type { Command } from "commander";
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { EMPTY_VOLUMES_FLAG } from "../../model/stacks/releases.js";
+import { DECISIONS, type PathDecision, type RecordEdit, type RecordEdits } from "../../model/stacks/stack-record.js";
 import { quote } from "../../model/text/shell-quote.js";
 import type { Connection } from "../../operations/connection.js";
 import { unlessFailed } from "../../operations/failure.js";
@@ -20,7 +22,6 @@ import { observeCluster } from "../../stacks/project/observe.js";
 import { OWNERS_FLAG } from "../../stacks/project/owners.js";
 import type { PathQuestion } from "../../stacks/project/path-stores.js";
 import { findUses } from "../../stacks/project/path-uses.js";
-import { DECISIONS, type PathDecision, writePaths } from "../../stacks/project/paths-record.js";
 import { type FolderOnNode, type FolderPlan, planFolder } from "../../stacks/project/plan.js";
 import { repeated } from "../command-maker.js";
 import { CommandError, UsageError } from "../failure.js";
@@ -30,11 +31,13 @@ import { printNotes } from "../render/notes.js";
 import { visible } from "../render/table.js";
 import { isThisNode } from "../settings.js";
 import { markAnswers } from "../short-help.js";
+import type { PlanBasis } from "../stack/plan-basis.js";
 import { Answers } from "../volume/restore-questions.js";
 
 export interface FolderContext {
   readonly invocation: Invocation;
   readonly connection: Connection;
+  readonly basis: PlanBasis;
   readonly directory: string;
   readonly stackServices: readonly Service[];
   readonly inPlace?: FolderOnNode | undefined;
@@ -42,12 +45,13 @@ export interface FolderContext {
 
 export interface ProjectFolder {
   readonly stack: Stack;
-  /** The directories and files that {@link remember} pins. */
+  /** The directories and files that {@link prepareNodes} pins. */
   readonly pins: FolderPlan["pins"];
   /** Prints what becomes of each path. @param later lines of later stages, which replace those of the same path */
   show(later?: readonly PathLine[]): void;
-  /** Stores the decisions, and replaces the files that --follow names. It has to come before the services are written. */
-  remember(): Promise<void>;
+  readonly edits: RecordEdits;
+  /** Pins what stays in place, and replaces the files that --follow names. It has to come before the services are written. */
+  prepareNodes(): Promise<void>;
 }
 
 const MEANINGS: Readonly<Record<PathDecision, string>> = {
@@ -93,11 +97,11 @@ export function addFolderFlags(command: Command): void {
 
 /** Changes nothing in the cluster. @throws CommandError */
 export async function withProjectFolder(loaded: Stack, context: FolderContext): Promise<ProjectFolder> {
-  const { invocation, connection, directory, inPlace } = context;
+  const { invocation, connection, basis, directory, inPlace } = context;
   const { terminal, settings, flags } = invocation;
   const checkout = openCheckout(directory, terminal.env);
   const { decisions, keeps } = readDecisions(new FlagReader(flags), checkout);
-  const { config, ...earlier } = await readEarlier(connection, loaded.name, context.stackServices);
+  const earlier = await readEarlier(connection, basis.record, context.stackServices);
   const { uses, obstacles } = findUses(loaded, checkout, directory, precedentOf(earlier, inPlace));
   const takesOwners = flags.takeOwners === true;
   const hasFiles = uses.length > 0 || Boolean(loaded.payloadSources?.length) || takesOwners;
@@ -114,6 +118,7 @@ export async function withProjectFolder(loaded: Stack, context: FolderContext): 
   }
   const comparisons = await Promise.all(plan.followed.map((one) => compareWithNode(connection, given.name, one)));
   const { stack, lines, recorded, updates } = withComparisons(plan, comparisons);
+  const withPaths: RecordEdit = (record) => ({ ...record, paths: recorded });
   return {
     stack: { ...stack, obstacles: [...(stack.obstacles ?? []), ...plan.questions.map(refusalOf)] },
     pins: plan.pins,
@@ -122,12 +127,16 @@ export async function withProjectFolder(loaded: Stack, context: FolderContext): 
       if (flags.dryRun === true && settings.format !== "json") terminal.write(text);
       else if (flags.quiet !== true) terminal.writeError(text);
     },
-    async remember() {
-      for (const name of flags.allowEmptyVolumes ? goneVolumes(found) : []) {
+    edits: { atBegin: withPaths, isRequired: true },
+    async prepareNodes() {
+      const gone = flags.allowEmptyVolumes ? goneVolumes(found) : [];
+      for (const name of gone) {
         const nodeId = found.pins.get(name)?.nodeId;
         if (nodeId) await connection.call(VolumePinsService.forgetCopy, { name, nodeId }, settings.longTimeoutMs);
       }
-      await writePaths(connection, stack.name, config, recorded);
+      // What follows lasts even if nothing is submitted, and so must its record.
+      const hasEdits = !isDeepStrictEqual(recorded.edits, earlier.recorded.edits);
+      if (hasEdits || plan.pins.length > 0 || inPlace) await basis.storeNow(withPaths);
       for (const pin of plan.pins) await connection.call(VolumePinsService.pin, pin, settings.longTimeoutMs);
       // Files are replaced after the edits are counted, so that tasks restart even if the command is interrupted.
       const report = (text: string): void => printNotes(terminal, [text]);

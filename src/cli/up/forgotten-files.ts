@@ -1,4 +1,5 @@
 /** Refuses an `up` that lacks a Compose file of the last one, as when `-f compose.prod.yaml` is forgotten. */
+import type { RecordEdit, RecordEdits } from "../../model/stacks/stack-record.js";
 import type { Connection } from "../../operations/connection.js";
 import { ClientError } from "../../operations/failure.js";
 import { type LiveObjects, nameOf } from "../../rollout/plan/live-stack.js";
@@ -7,20 +8,13 @@ import type { Stack } from "../../rollout/stack.js";
 import { loadStack } from "../../stacks/compose/load.js";
 import { shortList } from "../../stacks/compose/warnings.js";
 import { type FileEffect, fileEffects, plannedEffects } from "../../stacks/deploy/file-effects.js";
-import { readFileNames, rememberFileNames } from "../../stacks/project/file-names.js";
+import { readFileNames, withFileNames } from "../../stacks/project/file-names.js";
 import { DetailedError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import type { Invocation } from "../invocation.js";
 import { printWarnings } from "../render/warnings.js";
 import { commandWithFiles, formerFiles, recordOf } from "./former-files.js";
 import type { ComposeProject } from "./project.js";
-
-export interface FileMemory {
-  /** Stores the files before the services are written, unless that would forget one. */
-  remember(): Promise<void>;
-  /** Stores them after a deployment has succeeded. One that is undone still has the settings of the former files. */
-  settle(): Promise<void>;
-}
 
 const MAX_SERVICES = 8;
 
@@ -30,7 +24,7 @@ export async function refuseForgottenFiles(
   connection: Connection,
   project: ComposeProject,
   { stack, live, verb }: { readonly stack: Stack; readonly live: LiveObjects; readonly verb: "up" | "run" },
-): Promise<FileMemory> {
+): Promise<RecordEdits> {
   const flags = new FlagReader(values);
   const recorded = await readFileNames(connection, stack.name);
   const former = formerFiles(project, recorded);
@@ -69,11 +63,11 @@ export async function refuseForgottenFiles(
 
   // A file is remembered for as long as it matters to a service that this command leaves alone.
   const keeps = differs && (!isWhole || (!isAccepted && mayMatter(effectsWith(["*"]))));
-  const write = async (): Promise<void> => {
-    if (verb === "up" || !recorded) await rememberFileNames(connection, stack.name, recordOf(keeps ? whole : project));
-  };
+  const write: RecordEdit = (record) =>
+    verb === "up" || !recorded ? withFileNames(record, recordOf(keeps ? whole : project)) : record;
+  // A deployment that is undone still has the settings of the former files.
   const forgets = absent.length > 0 || (differs && !keeps);
-  return { remember: async () => (forgets ? undefined : write()), settle: write };
+  return { atBegin: forgets ? undefined : write, afterSuccess: write };
 }
 
 function mayMatter(effects: readonly FileEffect[] | ClientError): boolean {

@@ -3,9 +3,7 @@
  * secret and no mounted file of the project, and only the rights of a limited certificate.
  */
 import { isScaledToZero, isStoppedByUser } from "../../model/stacks/user-stop.js";
-import { unlessStatus } from "../../operations/connection.js";
 import { listServices } from "../../operations/objects.js";
-import { Status } from "../../operations/rpc-status.js";
 import { Refusal } from "../../rollout/checks/refusal.js";
 import { STACK_LABEL } from "../../rollout/stack.js";
 import { loadImages } from "../../stacks/compose/images-only.js";
@@ -13,12 +11,12 @@ import { shortList } from "../../stacks/compose/warnings.js";
 import { lostInImages } from "../../stacks/deploy/image-variables.js";
 import { withNewImages } from "../../stacks/deploy/images-only.js";
 import { checkMeaning } from "../../stacks/deploy/preconditions.js";
-import { ExitCode } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import { printWarnings } from "../render/warnings.js";
 import { type DeploymentCommand, deployLoaded } from "../stack/deploy.js";
 import { readOrRefuse } from "../stack/files.js";
 import { refuseBesideImagesOnly } from "../stack/load.js";
+import { PlanBasis } from "../stack/plan-basis.js";
 import { dryRun } from "./dry-run.js";
 import { refuseReplacement, replacedBy } from "./image-volumes.js";
 import type { ComposeProject } from "./project.js";
@@ -44,6 +42,8 @@ export async function upImagesOnly(run: DeploymentCommand, project: ComposeProje
   const request = stored.project;
   const images = readOrRefuse(() => loadImages(request));
   const connection = await invocation.connect();
+  // The version is 0 if no stored value was read.
+  const basis = await PlanBasis.read(connection, project.name, stored.version || undefined);
   const services = await listServices(connection, { labels: { [STACK_LABEL]: project.name } });
   if (services.length === 0) {
     throw new Refusal([
@@ -58,7 +58,7 @@ export async function upImagesOnly(run: DeploymentCommand, project: ComposeProje
       `--images-only does not start services that are stopped or scaled to 0: ${shortList(idle)}`,
     ]);
   const sources = await withPullOrBuild(invocation, connection, named, services);
-  const { stack, remember } = await withPulls(invocation, connection, sources.stack, services, undefined);
+  const { stack, edits } = await withPulls(invocation, connection, sources.stack, services, undefined);
   const lost = flags.isSet("--accept-defaults") ? [] : lostTexts(lostInImages(request, stack, services));
   const obstacles = [...(stack.obstacles ?? []), ...lost];
   if (obstacles.length > 0) throw new Refusal(obstacles);
@@ -68,15 +68,13 @@ export async function upImagesOnly(run: DeploymentCommand, project: ComposeProje
   showSourcesOfImages(given, stored);
   if (flags.isSet("--dry-run")) return dryRun(run, connection, stack);
   const release = await planRelease(noted, connection, stack);
-  const status = await deployLoaded(release.command, connection, stack, {
+  return deployLoaded(release.command, connection, stack, {
+    basis,
+    edits: [edits],
     adjust: release.adjust,
     builds: stack.services.some(({ build }) => build),
     async beforeChanges(plan) {
       if (!flags.isSet("--drop-image-volumes")) await refuseReplacement(connection, stack.name, replacedBy(plan));
     },
   });
-  if (status !== ExitCode.success) return status;
-  // A limited certificate may not write the record of pulls. The next `up` with full access brings it up to date.
-  await unlessStatus(Status.PERMISSION_DENIED, remember());
-  return status;
 }

@@ -95,20 +95,29 @@ class OneOffRun {
   }
 
   readonly deploy = async (
-    { given, invocation, settings, source }: DeploymentCommand,
+    { given, invocation, settings, source, earlierBuilds }: DeploymentCommand,
     connection: Connection,
     stack: LoadedStack,
-    { builds, beforeChanges }: DeploymentStages,
+    { builds, beforeChanges, basis, edits = [] }: DeploymentStages,
   ): Promise<number> => {
     const { key } = this;
     const built = builds
-      ? await (await import("../stack/build.js")).buildStack(invocation, connection, stack, given.terminal)
+      ? await (await import("../stack/build.js")).buildStack(
+          invocation,
+          connection,
+          stack,
+          given.terminal,
+          earlierBuilds,
+        )
       : undefined;
     const display = new StackDisplay(invocation, this.flags.isSet("--quiet"));
     return withCurrentPlan(stack.name, display, async () => {
+      await basis.check();
       const { plan, live } = await planStack(invocation, connection, stack, built);
       const written = { ...plan, services: plan.services.filter(({ wanted }) => wanted.name !== key) };
       if (!display.hasBegun) await beforeChanges?.(written);
+      // The task mounts its paths also if no deployment is submitted.
+      await basis.storeNow(() => basis.planWith(edits).record!.begun!);
       display.hasBegun = true;
       const used = plan.services.flatMap(({ wanted }) => payloadsOf(wanted));
       // A new version of a secret that only a route names would take effect at once.

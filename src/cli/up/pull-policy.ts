@@ -1,9 +1,10 @@
 /** The stage of `tsctl up` that chooses images by `pull_policy`, --pull and earlier pulls, and checks logins. */
-import { isDeepStrictEqual } from "node:util";
+
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { mapConcurrently } from "../../async/map-concurrently.js";
 import { nodeConstraint } from "../../model/constraint.js";
+import type { RecordEdits } from "../../model/stacks/stack-record.js";
 import type { Connection } from "../../operations/connection.js";
 import { findByNames } from "../../operations/image/short-names.js";
 import { listTasks } from "../../operations/objects.js";
@@ -13,7 +14,7 @@ import { withContainer, withTask } from "../../stacks/compose/meaning/changes.js
 import { shortList } from "../../stacks/compose/warnings.js";
 import { imageOf } from "../../stacks/deploy/built-names.js";
 import { type PullStep, planPull } from "../../stacks/project/pull-plan.js";
-import { changePulls, type ImageUse, imageUses, type PullRecord, readPulls } from "../../stacks/project/pulls.js";
+import { type ImageUse, imageUses, type PullRecord, readPulls, withPullChanges } from "../../stacks/project/pulls.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Invocation } from "../invocation.js";
 import { visible } from "../render/table.js";
@@ -24,8 +25,8 @@ import { checkPull, findImages, type ImageQuery, SERVICES_AT_ONCE } from "./find
 
 export interface ProjectPulls {
   readonly stack: Stack;
-  /** Stores what the deployment has used and looked up. Until it has succeeded, the next `up` tries the same images. */
-  remember(): Promise<void>;
+  /** Records what the deployment has used and looked up. Until it has succeeded, the next `up` tries the same images. */
+  readonly edits: RecordEdits;
 }
 
 /** @throws UsageError */
@@ -94,19 +95,14 @@ export async function withPulls(
     const isLookedUp =
       !running || record?.lookedUpMs === undefined || (find === "newest" ? found : !record.next && change);
     const lookedUpMs = service.refreshMs !== undefined && isLookedUp ? facts.nowMs : undefined;
-    if (record?.next || lookedUpMs !== undefined) {
-      remembered.set(nameOf(service), (now) => ({
-        lookedUpMs: lookedUpMs ?? now.lookedUpMs,
-        // A pull during the deployment must stay recorded for the next `up`.
-        next: isDeepStrictEqual(now.next, record?.next) ? undefined : now.next,
-      }));
-    }
+    if (record?.next || lookedUpMs !== undefined)
+      remembered.set(nameOf(service), () => ({ lookedUpMs: lookedUpMs ?? record?.lookedUpMs }));
   });
   printWarnings(terminal, warnings);
   const services = stack.services.map((one) => changed.get(one.name) ?? one);
   return {
     stack: { ...stack, services, obstacles: [...(stack.obstacles ?? []), ...obstacles] },
-    remember: () => changePulls(connection, stack.name, remembered),
+    edits: { afterSuccess: (record) => withPullChanges(record, remembered) },
   };
 }
 

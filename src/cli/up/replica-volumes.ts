@@ -2,24 +2,19 @@
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { type Mount, UpdateConfig_UpdateOrder as Order } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { StackRecord } from "../../api/generated/tswarm/v1/stack_records.js";
 import { mapConcurrently } from "../../async/map-concurrently.js";
 import { shortReference } from "../../model/images/image-reference.js";
 import { ownerName } from "../../model/sidecars.js";
+import { withDeployedVolumes } from "../../model/stacks/stack-record.js";
+import { lastingMounts } from "../../model/volumes/image-volumes.js";
 import { containerOf, mountsOf } from "../../model/workload.js";
 import type { Connection } from "../../operations/connection.js";
-import { listServices } from "../../operations/objects.js";
 import type { ServicePlan, StackPlan } from "../../rollout/plan/plan.js";
 import { replacesTasks } from "../../rollout/plan/service-change.js";
-import { STACK_LABEL, type Stack } from "../../rollout/stack.js";
+import type { Stack } from "../../rollout/stack.js";
 import type { PathLine } from "../../stacks/project/mount-edits.js";
-import { findPathsConfig } from "../../stacks/project/paths-record.js";
-import { earlierMounts, rememberMounts } from "../../stacks/project/replica-record.js";
-import {
-  lastingMounts,
-  takesImageVolumes,
-  withEarlierVolumes,
-  withImageVolumes,
-} from "../../stacks/project/replica-volumes.js";
+import { takesImageVolumes, withEarlierVolumes, withImageVolumes } from "../../stacks/project/replica-volumes.js";
 import { CommandError } from "../failure.js";
 import type { Invocation } from "../invocation.js";
 import { visible } from "../render/table.js";
@@ -35,8 +30,6 @@ export interface ReplicaVolumes {
   readonly lines: readonly PathLine[];
   /** Returns the specifications whose volumes change with their images. */
   afterImages(draft: StackPlan): Promise<ReadonlyMap<string, ServiceSpec>>;
-  /** Stores the volumes of the services as they are deployed now. */
-  remember(): Promise<void>;
 }
 
 /**
@@ -49,6 +42,7 @@ export async function withReplicaVolumes(
   invocation: Invocation,
   connection: Connection,
   given: Stack,
+  record: StackRecord,
   deployed: readonly Service[],
   takeover: Takeover,
 ): Promise<ReplicaVolumes> {
@@ -58,13 +52,13 @@ export async function withReplicaVolumes(
       "nothing was changed: a takeover from docker compose keeps the volumes of the containers, so -V cannot renew them; leave out -V",
     );
   const chosen = args.length > 0 ? args : given.services.map(({ name }) => name);
-  const earlier = earlierMounts(await findPathsConfig(connection, given.name), deployed);
+  const { replicaVolumes } = withDeployedVolumes(record, deployed);
+  const earlier = new Map(Object.entries(replicaVolumes).map(([name, { mounts }]) => [name, mounts]));
   const facts = { stack: given, earlier, renewed: flags.renewAnonVolumes ? chosen : [], nowMs: Date.now() };
   const services = given.services.map((one) => withEarlierVolumes(one, facts));
   const lines = services.flatMap(({ name, spec }) =>
     lastingMounts(spec).map(({ target, source }): PathLine => [`${name}:${target}`, `volume ${source}`]),
   );
-  let hasAny = lines.length > 0 || [...earlier.values()].some((mounts) => mounts.length > 0);
   // The plan is made again if another deployment comes between.
   const told = new Set<string>();
   const isNews = (text: string): boolean => !told.has(text) && Boolean(told.add(text));
@@ -88,7 +82,6 @@ export async function withReplicaVolumes(
       if (added.length > 0 || mountsOf(service.spec).length < mountsOf(plan.wanted.spec).length)
         specs.set(service.name, service.spec);
       if (added.length === 0) continue;
-      hasAny = true;
       tied.add(plan.name).add(ownerName(service.spec.task));
       const text = addedText(service.name, added);
       if (!flags.quiet && isNews(text)) terminal.writeError(text);
@@ -102,12 +95,7 @@ export async function withReplicaVolumes(
     return specs;
   }
 
-  async function remember(): Promise<void> {
-    if (!hasAny) return;
-    const now = await listServices(connection, { labels: { [STACK_LABEL]: given.name } });
-    await rememberMounts(connection, given.name, [...deployed, ...now]);
-  }
-  return { stack: { ...given, services }, lines, afterImages, remember };
+  return { stack: { ...given, services }, lines, afterImages };
 }
 
 function addedText(name: string, added: readonly Mount[]): string {

@@ -9,7 +9,6 @@ import { STACK_LABEL, type Stack } from "../../rollout/stack.js";
 import { shortList } from "../../stacks/compose/warnings.js";
 import { checkMeaning } from "../../stacks/deploy/preconditions.js";
 import { skippedStepsWarnings } from "../../stacks/project/defaults/shared-code.js";
-import { findPathsConfig } from "../../stacks/project/paths-record.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
 import { CommandError, ExitCode } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
@@ -17,13 +16,14 @@ import type { Invocation } from "../invocation.js";
 import { printWarnings } from "../render/warnings.js";
 import { addWaitFlags } from "../service/progress/wait.js";
 import { ANSWERS_HEADING, markRareFlags, moveFlags } from "../short-help.js";
-import { addDeploymentFlags, beginDeployment, deployLoaded } from "../stack/deploy.js";
+import { addDeploymentFlags, beginDeployment, type DeploymentCommand, deployLoaded } from "../stack/deploy.js";
 import { checkStackFeatures } from "../stack/features.js";
 import { readOrRefuse } from "../stack/files.js";
 import type { LoadedStack } from "../stack/load.js";
+import { PlanBasis, withCurrentBasis } from "../stack/plan-basis.js";
 import { showAbsentSecrets, withAbsentSecrets } from "./absent-secrets.js";
 import { withAttachableNetworks } from "./attachable.js";
-import { lostWithDotenv, namesOfDotenv, noteDeployment } from "./deployed-variables.js";
+import { deployedVariables, lostWithDotenv, namesOfDotenv } from "./deployed-variables.js";
 import { dryRun } from "./dry-run.js";
 import { addFolderFlags, withProjectFolder } from "./folder.js";
 import { refuseForgottenFiles } from "./forgotten-files.js";
@@ -35,6 +35,7 @@ import { keepExisting, refuseBesideKept } from "./no-recreate.js";
 import { refuseObstacles } from "./obstacles.js";
 import { onOneNode } from "./one-node.js";
 import { planOverlaps } from "./overlaps.js";
+import type { ComposeProject } from "./project.js";
 import { addServicesFlags, readProject } from "./project-flags.js";
 import { withPullOrBuild } from "./pull-or-build.js";
 import { readPull, withPulls } from "./pull-policy.js";
@@ -69,17 +70,27 @@ export const up = async (given: Invocation, own?: RunStages): Promise<number> =>
   const found = { ...(await readProject(given)), imagesOnly: flags.isSet("--images-only") };
   const local = readOrRefuse(() => withProfilesOf(given.args, found));
   const run = await beginDeployment(asDeployment(given), local.projectDirectory);
+  printWarnings(run.invocation.terminal, local.warnings);
+  return withCurrentBasis(given, () => (local.imagesOnly ? upImagesOnly(run, local) : upOnce(given, run, local, own)));
+};
+
+async function upOnce(
+  given: Invocation,
+  run: DeploymentCommand,
+  local: ComposeProject,
+  own?: RunStages,
+): Promise<number> {
+  const flags = new FlagReader(given.flags);
   const { invocation } = run;
-  printWarnings(invocation.terminal, local.warnings);
-  if (local.imagesOnly) return upImagesOnly(run, local);
   const stored = await withStoredVariables(given, { ...local, readsBuilds: !flags.has("--no-build") }, true);
   const { project } = stored;
-  const { loaded, usedNames, lostVariables, rememberVariables } = loadProject(project, namesOfDotenv(stored));
+  const { loaded, usedNames, lostVariables, variableEdits } = loadProject(project, namesOfDotenv(stored));
   const connection = await invocation.connect();
+  const basis = await PlanBasis.read(connection, loaded.name, stored.version);
   const stackServices = await listServices(connection, { labels: { [STACK_LABEL]: loaded.name } });
   checkMeaning(loaded, stackServices);
   // A stack that exists keeps its name, since its volumes have it.
-  if (project.linkName && stackServices.length === 0 && !(await findPathsConfig(connection, loaded.name))) {
+  if (project.linkName && stackServices.length === 0 && !basis.hasRecord) {
     throw new CommandError(
       `the project's name is ambiguous, because you entered this folder through a symbolic link; Compose calls the project ${project.linkName}, and tsctl calls it ${loaded.name}; put COMPOSE_PROJECT_NAME=${project.linkName} into .env, or add --project-name`,
     );
@@ -92,10 +103,11 @@ export const up = async (given: Invocation, own?: RunStages): Promise<number> =>
     inPlace: folderOnNode(takeover),
     invocation,
     connection,
+    basis,
     directory: project.projectDirectory,
     stackServices,
   });
-  const volumes = await withReplicaVolumes(given, connection, folder.stack, stackServices, takeover);
+  const volumes = await withReplicaVolumes(given, connection, folder.stack, basis.record, stackServices, takeover);
   const placed = await onOneNode(given, connection, await withAttachableNetworks(given, connection, volumes.stack));
   const hosts = new HostServices(given, connection, takeover);
   const overlaps = await planOverlaps(given, connection, await hosts.place(placed), takeover);
@@ -147,7 +159,18 @@ export const up = async (given: Invocation, own?: RunStages): Promise<number> =>
   if (flags.isSet("--dry-run")) await hosts.show(stack);
   if (flags.isSet("--dry-run")) return dryRun(release.command, connection, stack, overlaps.show);
   warnOfOrphans(invocation, plan);
+  const isFull = !own && given.args.length === 0 && !flags.has("--no-recreate");
   const status = await (own?.deploy ?? deployLoaded)(release.command, connection, stack, {
+    basis,
+    edits: [
+      folder.edits,
+      variableEdits(live, flags.isSet("--accept-defaults") && given.args.length === 0),
+      // A takeover that fails leaves nothing of its files behind.
+      takeover.plan ? { afterSuccess: files.afterSuccess } : files,
+      // `run` does not deploy its service, so what was pulled for that is left for the next `up`.
+      own ? {} : pulls.edits,
+    ],
+    deployedVariables: isFull ? deployedVariables(stored, usedNames) : undefined,
     builds: stack.services.some(({ build }) => build),
     // Only after the builds is it known which tasks are replaced.
     async beforeChanges(planned) {
@@ -156,24 +179,15 @@ export const up = async (given: Invocation, own?: RunStages): Promise<number> =>
       guard.show(planned);
       overlaps.show(planned);
       if (!own) printWarnings(given.terminal, skippedStepsWarnings(planned, whole.services, stackServices));
-      await folder.remember();
-      // A takeover that fails leaves nothing of its files behind.
-      if (!takeover.plan) await files.remember();
-      await rememberVariables(connection, live, flags.isSet("--accept-defaults") && given.args.length === 0);
+      await folder.prepareNodes();
     },
     afterNewPlan: () => guard.announce(),
     adjust: release.adjust,
     aroundRollout: aroundTakeover(invocation, connection, takeover, stack),
   });
-  // `run` does not deploy its service, so what was pulled for that is left for the next `up`.
-  if (status === ExitCode.success && !own) await pulls.remember();
-  if (status === ExitCode.success) await files.settle();
-  if (status === ExitCode.success) await volumes.remember();
-  const isFull = !own && given.args.length === 0 && !flags.has("--no-recreate");
-  if (status === ExitCode.success && isFull) await noteDeployment(given, connection, stored, usedNames);
   if (status === ExitCode.success && !own) await hosts.show(stack);
   return status;
-};
+}
 
 /** Gives Compose's flags the names of `stack deploy`. Compose waits with -d too, and keeps the images that it has. */
 function asDeployment({ flags, ...invocation }: Invocation): Invocation {

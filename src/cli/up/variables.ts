@@ -1,6 +1,7 @@
 /** Loads a project, and refuses it if a variable has lost its value, as when a checkout lacks `.env` and a password. */
 
 import { VARIABLES_LABEL } from "../../model/stacks/compose-meaning.js";
+import type { RecordEdits } from "../../model/stacks/stack-record.js";
 import { choosesProject } from "../../model/stacks/variable-names.js";
 import { tsctl } from "../../model/text/shell-quote.js";
 import type { Connection } from "../../operations/connection.js";
@@ -18,7 +19,7 @@ import {
   unsetUses,
 } from "../../stacks/deploy/unset-variables.js";
 import { loadWith, VariableUses } from "../../stacks/deploy/variable-uses.js";
-import { readVariableNames, rememberVariableNames, variablesOf } from "../../stacks/project/variable-names.js";
+import { readVariableNames, variablesOf, withVariableNames } from "../../stacks/project/variable-names.js";
 import { UsageError } from "../failure.js";
 
 type ProjectRequest = StackRequest & { readonly name: string };
@@ -29,8 +30,8 @@ export interface LoadedProject {
   readonly usedNames: ReadonlySet<string>;
   /** Lists the obstacles of variables that are missing now. @param stack as it will be deployed */
   lostVariables(connection: Connection, stack: Stack, live: LiveObjects): Promise<readonly string[]>;
-  /** Stores the names of the variables that are set. @param forgets whether the missing ones are given up */
-  rememberVariables(connection: Connection, live: LiveObjects, forgets: boolean): Promise<void>;
+  /** Records the names of the variables that are set. @param forgets whether the missing ones are given up */
+  variableEdits(live: LiveObjects, forgets: boolean): RecordEdits;
 }
 
 export function lostTexts(changes: readonly UnsetChange[]): readonly string[] {
@@ -83,13 +84,9 @@ export function loadProject(request: ProjectRequest, otherNames: readonly string
         lostTexts(its).map((text) => withStoringAdvice(text, [variable], read.name)),
       );
     },
-    rememberVariables: (connection, live, forgets) =>
-      rememberVariableNames(
-        connection,
-        read.name,
-        servicesOf(live),
-        [...uses.set, ...otherNames],
-        forgets ? [...uses.missing] : [],
-      ),
+    variableEdits: (live, forgets) => ({
+      atBegin: (record) =>
+        withVariableNames(record, servicesOf(live), [...uses.set, ...otherNames], forgets ? [...uses.missing] : []),
+    }),
   };
 }

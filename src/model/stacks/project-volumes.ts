@@ -1,15 +1,7 @@
-/** Names the volumes of a project's paths, and the config that lists these paths. The module is pure. */
+/** Names the volumes of a project's paths, and the config with a stack's record. The module is pure. */
 import { createHash } from "node:crypto";
 import { directoryVolumeName } from "../volumes/volume-directories.js";
 
-/** The label of that config with the paths, as JSON. */
-export const PATHS_LABEL = "com.tswarm.project-paths";
-/** On the same config: the names of the variables that the project was deployed with. */
-export const VARIABLE_NAMES_LABEL = "com.tswarm.project-variables";
-/** On the same config: the Compose files of the last `up`, as JSON. */
-export const COMPOSE_FILES_LABEL = "com.tswarm.project-compose-files";
-/** On the same config: the mounts of replicas' volumes by the full names of their services, as JSON. */
-export const REPLICA_VOLUMES_LABEL = "com.tswarm.project-replica-volumes";
 export const PATHS_CONFIG_SUFFIX = ".project-paths";
 
 export function pathsConfigName(stack: string): string {

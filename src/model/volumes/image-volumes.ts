@@ -50,3 +50,8 @@ export function largestAndLast<T extends KeptVolume>(volumes: readonly T[]): rea
     return [...new Set([largest, group.at(-1)!])];
   });
 }
+
+/** Returns the mounts of a deployed service that do not follow from its file. */
+export function lastingMounts(spec: ServiceSpec | undefined): readonly Mount[] {
+  return mountsOf(spec).filter((mount) => isOfImage(mount) || RENEWAL.test(mount.source));
+}

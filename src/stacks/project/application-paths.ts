@@ -1,11 +1,12 @@
 /** Lists the paths on a node that belong to the application (--keep), so that no checkout is compared with them. */
+
+import type { PathsRecord } from "../../api/generated/tswarm/v1/stack_records.js";
 import { SQLITE_MAGIC, withSideFiles } from "../../model/volumes/side-files.js";
 import { isWithin } from "../../model/volumes/volume-directories.js";
 import { nameOf } from "../../rollout/plan/live-stack.js";
 import type { FolderLayout } from "./contents.js";
 import { pathName, pathOfName } from "./names.js";
 import { type PathStore, storeAt, trackedIn } from "./path-stores.js";
-import type { PathsRecord } from "./paths-record.js";
 
 export function planKept(layout: Omit<FolderLayout, "kept">): Pick<PathsRecord, "kept"> {
   const { stores, checkout, facts, decisions, keeps = [], issues } = layout;
@@ -20,7 +21,7 @@ export function planKept(layout: Omit<FolderLayout, "kept">): Pick<PathsRecord, 
     return name;
   });
   if (inPlace.length === 0) return {};
-  const earlier = (facts.recorded.kept ?? unfollowed(layout)).filter(
+  const earlier = (facts.recorded.kept?.names ?? unfollowed(layout)).filter(
     (name) => decisions.get(pathOfName(name, checkout)) !== "follow",
   );
   // For a path that other programs write on the node, the checkout's copy counts only if git tracks it.
@@ -29,7 +30,7 @@ export function planKept(layout: Omit<FolderLayout, "kept">): Pick<PathsRecord, 
       isOfNode && !facts.recorded.paths.some((one) => one.name === name) && !trackedIn(path, checkout)?.(path),
   );
   const own = [...foreign, ...databases(inPlace, layout)].map(({ name }) => name);
-  return { kept: [...new Set([...earlier, ...given, ...own])].sort() };
+  return { kept: { names: [...new Set([...earlier, ...given, ...own])].sort() } };
 }
 
 /** An SQLite database that git does not track is data, and so are its side files. No write to it may restart a task. */

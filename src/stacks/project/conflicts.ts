@@ -53,7 +53,7 @@ export function withComparisons(
       warnings: [...stack.warnings, ...new Set(outcomes.flatMap(({ warnings }) => warnings).sort())],
     },
     lines: [...lines, ...new Map(changes.flatMap(changeLines))],
-    recorded: { ...recorded, ...(changes.length > 0 && { edits }) },
+    recorded: { ...recorded, edits },
     updates: outcomes.filter((_, at) => comparisons[at]!.problem === undefined),
   };
 }

@@ -1,5 +1,7 @@
 /** Finds the mounts that must stay a volume or a path of the node, because an earlier deployment made them so. */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { StackRecord } from "../../api/generated/tswarm/v1/stack_records.js";
+import { NO_PATHS } from "../../model/stacks/stack-record.js";
 import { hostPathOf, isWithin } from "../../model/volumes/volume-directories.js";
 import { mountsOf } from "../../model/workload.js";
 import type { Connection } from "../../operations/connection.js";
@@ -7,16 +9,14 @@ import { listPins } from "../../operations/volumes/pins.js";
 import { nameOf } from "../../rollout/plan/live-stack.js";
 import type { FolderOnNode, PathFacts } from "./facts.js";
 import type { MountPrecedent } from "./path-uses.js";
-import { findPathsConfig, pathsIn } from "./paths-record.js";
 
 export type EarlierDeployment = Pick<PathFacts, "recorded" | "live" | "pins">;
 
 /** @throws ClientError */
-export async function readEarlier(connection: Connection, stack: string, services: readonly Service[]) {
-  const [config, { pins, uses }] = await Promise.all([findPathsConfig(connection, stack), listPins(connection)]);
+export async function readEarlier(connection: Connection, record: StackRecord, services: readonly Service[]) {
+  const { pins, uses } = await listPins(connection);
   return {
-    config,
-    recorded: pathsIn(config),
+    recorded: record.paths ?? NO_PATHS,
     live: new Map(services.map((one) => [nameOf(one), one.spec!])),
     pins: new Map(pins.map((pin) => [pin.name, pin])),
     mounted: new Set(uses.map(({ volume }) => volume)),

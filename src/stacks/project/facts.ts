@@ -1,9 +1,9 @@
 /** The types for what `tsctl up` has observed of a project's paths in the cluster and on its nodes. */
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { MountedFiles } from "../../api/generated/tswarm/v1/compose_projects.js";
+import type { PathsRecord } from "../../api/generated/tswarm/v1/stack_records.js";
 import type { VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { directoryVolumeName } from "../../model/volumes/volume-directories.js";
-import type { PathsRecord } from "./paths-record.js";
 
 /** Where Compose runs a project. */
 export interface FolderOnNode {

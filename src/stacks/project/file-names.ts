@@ -1,8 +1,8 @@
 /** Remembers the Compose files with which a project was last deployed, also after `tsctl down`. */
-import { COMPOSE_FILES_LABEL } from "../../model/stacks/project-volumes.js";
-import { jsonOf } from "../../model/text/decode.js";
+import { DeployedCheckout } from "../../api/generated/tswarm/v1/checkout.js";
+import type { StackRecord } from "../../api/generated/tswarm/v1/stack_records.js";
 import type { Connection } from "../../operations/connection.js";
-import { findPathsConfig, labelIn, writeLabel } from "./paths-record.js";
+import { readStackRecord } from "../../operations/stack-record.js";
 
 export interface RecordedFiles {
   /** In the order of their merge. Paths count from the project's folder, so that they fit every checkout. */
@@ -13,13 +13,12 @@ export interface RecordedFiles {
 
 /** @returns undefined if the last `up` was that of 0.6.0 or earlier @throws ClientError */
 export async function readFileNames(connection: Connection, stack: string): Promise<RecordedFiles | undefined> {
-  const text = labelIn(await findPathsConfig(connection, stack), COMPOSE_FILES_LABEL);
-  const { files, folder } = (jsonOf(text ?? "") ?? {}) as Partial<RecordedFiles>;
-  if (!Array.isArray(files) || !files.every((file) => typeof file === "string")) return undefined;
-  return { files, folder: typeof folder === "string" ? folder : undefined };
+  const { checkout } = (await readStackRecord(connection, stack)).record;
+  if (!checkout?.files.length) return undefined;
+  return { files: checkout.files.map(({ path }) => path), folder: checkout.folder || undefined };
 }
 
-/** @throws ClientError */
-export function rememberFileNames(connection: Connection, stack: string, recorded: RecordedFiles): Promise<void> {
-  return writeLabel(connection, stack, COMPOSE_FILES_LABEL, () => JSON.stringify(recorded));
+export function withFileNames(record: StackRecord, { files, folder }: RecordedFiles): StackRecord {
+  const checkout = DeployedCheckout.fromPartial({ ...record.checkout, files: files.map((path) => ({ path })), folder });
+  return { ...record, checkout };
 }

@@ -1,8 +1,9 @@
 /** Checks that a path which a project has used in place on a node is still usable. The module is pure. */
+
+import type { InPlace } from "../../api/generated/tswarm/v1/stack_records.js";
 import { isSideFile } from "../../model/volumes/side-files.js";
 import { directoryVolumeName } from "../../model/volumes/volume-directories.js";
 import type { PathFacts, PathOrigin, PathState, PlaceProblem } from "./facts.js";
-import type { InPlace } from "./paths-record.js";
 
 const MISSING: readonly (PathState | undefined)[] = ["missing", "missing-shared", "barred"];
 

@@ -2,18 +2,18 @@
 import { posix } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import type { FileOwner } from "../../api/generated/tswarm/v1/compose_projects.js";
+import type { PathsRecord, RecordedOwners } from "../../api/generated/tswarm/v1/stack_records.js";
 import { isPrivate, notableOwners, withOwners } from "../../model/stacks/file-owners.js";
 import type { ProjectFile } from "../../model/stacks/project-files-archive.js";
 import type { CheckoutEntry } from "./checkout.js";
 import { type FolderOnNode, onNodeText } from "./facts.js";
 import type { PathLine } from "./mount-edits.js";
 import type { FolderInput } from "./path-stores.js";
-import type { PathsRecord, RecordedOwners } from "./paths-record.js";
 import { takeoverDifferences } from "./takeover-differences.js";
 
 export const OWNERS_FLAG = "--take-owners";
 
-/** The limit on the recorded owners of each mounted path, since the list is stored in a label. */
+/** The limit on the recorded owners of each mounted path, since the stack's record has a limit. */
 const MAX_KEPT = 1000;
 const MAX_NAMED = 5;
 
@@ -38,11 +38,11 @@ export class OwnerPlanner {
 
   constructor(project: FolderInput) {
     this.#project = project;
-    this.#kept = new Map(Object.entries(project.facts.recorded.owners ?? {}));
+    this.#kept = new Map(Object.entries(project.facts.recorded.owners));
   }
 
   get recorded(): Pick<PathsRecord, "owners"> {
-    return this.#kept.size > 0 ? { owners: Object.fromEntries(this.#kept) } : {};
+    return { owners: Object.fromEntries(this.#kept) };
   }
 
   /** Gives the files of an archive their owners, and names the private ones that get none. */
@@ -65,7 +65,7 @@ export class OwnerPlanner {
 
   /** Returns the owners that a path was deployed with. */
   recordedFor(key: string): readonly FileOwner[] {
-    return this.#kept.get(key)?.files.map(([path, uid, gid, mode]) => ({ path, uid, gid, mode })) ?? [];
+    return this.#kept.get(key)?.files ?? [];
   }
 
   /** @returns see {@link notableOwners}; empty for files that come from no node */
@@ -81,8 +81,7 @@ export class OwnerPlanner {
       nodeId === ownNodeId && checkout.real(directory) === checkout.directory;
     const keep = ({ nodeId, directory }: FolderOnNode, files: readonly FileOwner[]): readonly FileOwner[] => {
       if (key === undefined || files.length === 0) return files;
-      const rows = files.slice(0, MAX_KEPT).map(({ path, uid, gid, mode }) => [path, uid, gid, mode] as const);
-      this.#kept.set(key, { nodeId, directory, files: rows });
+      this.#kept.set(key, { nodeId, directory, files: files.slice(0, MAX_KEPT) });
       if (files.length > MAX_KEPT) {
         this.warnings.push(
           `${name} has more than ${MAX_KEPT} files that are private or have their own owner; a deployment from another folder would lose some of these owners and permissions; deploy only from ${directory}${onNodeText(facts, nodeId)}`,

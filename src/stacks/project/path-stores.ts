@@ -1,8 +1,10 @@
 /** Decides the store of each writable path of a project: a volume, or a path that is used in place on a node. */
 import { posix } from "node:path";
+import type { InPlace, RecordedPath } from "../../api/generated/tswarm/v1/stack_records.js";
 import { MAX_PROJECT_BYTES, MAX_PROJECT_FILES } from "../../model/stacks/project-files-archive.js";
 import { volumeName } from "../../model/stacks/project-volumes.js";
 import { EMPTY_VOLUMES_FLAG } from "../../model/stacks/releases.js";
+import { DECISIONS, type PathDecision } from "../../model/stacks/stack-record.js";
 import { isSideFile } from "../../model/volumes/side-files.js";
 import { directoryVolumeName, isWithin } from "../../model/volumes/volume-directories.js";
 import type { Checkout, CheckoutEntry } from "./checkout.js";
@@ -19,7 +21,6 @@ import {
 import { nodeOfPlace, pinOfPlace } from "./in-place-problems.js";
 import { pathOfName } from "./names.js";
 import { isBelow, type PathUse } from "./path-uses.js";
-import { DECISIONS, type InPlace, type PathDecision, type RecordedPath } from "./paths-record.js";
 
 export interface FolderInput {
   readonly stack: string;
@@ -42,6 +43,7 @@ export interface FolderInput {
 
 /** Where the data of a path is: a volume, or a path on a node. It covers all below it that no other store covers. */
 export interface PathStore extends RecordedPath {
+  readonly decision?: PathDecision | undefined;
   readonly path: string;
   readonly volume: string;
   /** Empty until it has a node. */
@@ -141,7 +143,8 @@ function storeOf(kept: RecordedPath, { stack, checkout, facts }: FolderInput): P
   const nodeId = pin?.nodeId || inPlace?.nodeId || "";
   const hasData = Boolean(inPlace ?? pin?.hasData) || goneVolumes(facts).includes(volume);
   const isUnused = hasData ? undefined : kept.isUnused;
-  return { ...kept, path: pathOfName(name, checkout), volume, nodeId, hasData, isUnused };
+  const decision = DECISIONS.find((one) => one === kept.decision);
+  return { ...kept, decision, path: pathOfName(name, checkout), volume, nodeId, hasData, isUnused };
 }
 
 /** Lists the entries below a path. @param apart the paths of other stores, whose entries are left out */

@@ -2,6 +2,7 @@
 
 import { posix } from "node:path";
 import { Mount, Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { PathsRecord } from "../../api/generated/tswarm/v1/stack_records.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import type { ProjectPlace } from "../../model/stacks/project-files.js";
 import type { ProjectFile } from "../../model/stacks/project-files-archive.js";
@@ -29,7 +30,6 @@ import {
   storeAt,
 } from "./path-stores.js";
 import { hiddenPaths, isBelow, type PathUse, shows } from "./path-uses.js";
-import type { PathsRecord } from "./paths-record.js";
 import { planPayloadOwners } from "./payload-owners.js";
 import { planUntracked } from "./untracked.js";
 
@@ -78,7 +78,7 @@ export function planFolder(stack: Stack, given: Omit<FolderInput, "stack" | "hid
     );
   const shared = { ...project, stores, issues, archives: new Archives(project, issues.obstacles, owners) };
   const kept = planKept(shared);
-  const layout = { ...shared, kept: kept.kept ?? [] };
+  const layout = { ...shared, kept: kept.kept?.names ?? [] };
   const contents = new Map<string, PathContent>();
   const followed = new Map<string, FollowedFiles>();
   const allUses = uses.flatMap((use) => [use, ...innerUses(use, stores)]);
@@ -125,7 +125,7 @@ export function planFolder(stack: Stack, given: Omit<FolderInput, "stack" | "hid
       ...untracked,
       ...kept,
       ...owners.recorded,
-      ...(facts.recorded.edits && { edits: facts.recorded.edits }),
+      edits: facts.recorded.edits,
       paths: stores.map(({ name, isFile, decision, inPlace, isUnused, isOfNode }) => ({
         name,
         isFile,

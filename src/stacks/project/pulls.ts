@@ -4,29 +4,23 @@
  */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ClusterImage } from "../../api/generated/tswarm/v1/cluster_images.js";
+import type { PullRecord, StackRecord } from "../../api/generated/tswarm/v1/stack_records.js";
 import { isClusterImage } from "../../model/images/cluster-images.js";
 import { PULL_LABEL } from "../../model/labels/spec-labels.js";
-import { jsonOf } from "../../model/text/decode.js";
 import { containerOf } from "../../model/workload.js";
 import type { Connection } from "../../operations/connection.js";
 import { chooseByName, type PinnedImage } from "../../operations/image/short-names.js";
+import { changeStackRecord, readStackRecord } from "../../operations/stack-record.js";
 import { nameOf } from "../../rollout/plan/live-stack.js";
 import type { Stack, StackService } from "../../rollout/stack.js";
 import { builderOf, imageOf } from "../deploy/built-names.js";
 import { type RegistryImage, registryImages } from "../deploy/image-copies.js";
 import { unchangedImage } from "../deploy/images.js";
-import { findPathsConfig, labelIn, writeLabel } from "./paths-record.js";
 
-const LABEL = "com.tswarm.project-pulls";
-
-export interface PullRecord {
-  readonly lookedUpMs?: number | undefined;
-  /** It counts only while the service runs the image `replaces`. Without `pulled`, the image is the last one pushed. */
-  readonly next?: { readonly replaces: string; readonly pulled?: PinnedImage | undefined } | undefined;
-}
+export type { PullRecord };
 
 /** By the full names of services. */
-export type PullRecords = Readonly<Record<string, PullRecord>>;
+export type PullChanges = ReadonlyMap<string, (record: PullRecord) => PullRecord>;
 
 /** A service with a container, and where its image comes from. */
 export interface ImageUse {
@@ -61,26 +55,19 @@ export function imageUses(stack: Stack, live: readonly Service[], kept: readonly
   });
 }
 
-function recordsIn(text: string | undefined): PullRecords {
-  return (jsonOf(text ?? "{}") as PullRecords | undefined) ?? {};
+/** @throws ClientError */
+export async function readPulls(connection: Connection, stack: string): Promise<StackRecord["pulls"]> {
+  return (await readStackRecord(connection, stack)).record.pulls;
+}
+
+export function withPullChanges(record: StackRecord, changes: PullChanges): StackRecord {
+  const pulls = new Map(Object.entries(record.pulls));
+  for (const [name, change] of changes) pulls.set(name, change(pulls.get(name) ?? {}));
+  const left = [...pulls].filter(([, { lookedUpMs, next }]) => lookedUpMs ?? next);
+  return { ...record, pulls: Object.fromEntries(left) };
 }
 
 /** @throws ClientError */
-export async function readPulls(connection: Connection, stack: string): Promise<PullRecords> {
-  return recordsIn(labelIn(await findPathsConfig(connection, stack), LABEL));
-}
-
-/** @param changes for each service, a function from its present record to the new one @throws ClientError */
-export async function changePulls(
-  connection: Connection,
-  stack: string,
-  changes: ReadonlyMap<string, (record: PullRecord) => PullRecord>,
-): Promise<void> {
-  if (changes.size === 0) return;
-  await writeLabel(connection, stack, LABEL, (text) => {
-    const records = new Map(Object.entries(recordsIn(text)));
-    for (const [name, change] of changes) records.set(name, change(records.get(name) ?? {}));
-    const left = [...records].filter(([, { lookedUpMs, next }]) => lookedUpMs ?? next);
-    return left.length > 0 ? JSON.stringify(Object.fromEntries(left)) : undefined;
-  });
+export async function changePulls(connection: Connection, stack: string, changes: PullChanges): Promise<void> {
+  if (changes.size > 0) await changeStackRecord(connection, stack, (record) => withPullChanges(record, changes));
 }

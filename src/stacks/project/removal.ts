@@ -1,14 +1,15 @@
-/** Saves what the next `tsctl up` has to know of a stack, before its services are removed. */
+/** Brings a stack's record up to date before its services are removed. */
+import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { attempt } from "../../async/attempt.js";
+import type { RecordedPath } from "../../api/generated/tswarm/v1/stack_records.js";
 import { hasComposeMeaning } from "../../model/stacks/compose-meaning.js";
 import { volumeName } from "../../model/stacks/project-volumes.js";
+import { recordIn } from "../../model/stacks/record-config.js";
+import { withDeployedVolumes, withEachPath } from "../../model/stacks/stack-record.js";
 import type { Connection } from "../../operations/connection.js";
-import { ClientError } from "../../operations/failure.js";
+import { changeStackRecord, findRecordConfig } from "../../operations/stack-record.js";
 import { listPins } from "../../operations/volumes/pins.js";
-import { findPathsConfig, pathsIn, writePaths } from "./paths-record.js";
-import { rememberMounts } from "./replica-record.js";
-import { rememberVariableNames } from "./variable-names.js";
+import { withVariableNames } from "./variable-names.js";
 
 /** @throws ClientError */
 export async function beforeRemoval(
@@ -16,16 +17,22 @@ export async function beforeRemoval(
   stack: string,
   deployed: readonly Service[],
 ): Promise<void> {
-  if (!deployed.some(({ spec }) => hasComposeMeaning(spec?.annotations?.labels))) return;
-  await rememberVariableNames(connection, stack, deployed);
-  await rememberMounts(connection, stack, deployed);
-  const [config, { pins }] = await Promise.all([findPathsConfig(connection, stack), listPins(connection)]);
-  // A damaged config is for the next `up` to report.
-  const recorded = attempt(() => pathsIn(config), ClientError);
-  if (!recorded) return;
+  if (deployed.length === 0) return;
+  const config = await findRecordConfig(connection, stack);
+  const stored = recordIn(config);
+  // A damaged record is for the next deployment to report.
+  if (!stored) return;
+  if (!deployed.some(({ spec }) => hasComposeMeaning(spec?.annotations?.labels))) {
+    // As under Docker, nothing is left of a stack of `stack deploy`, unless its record says where a project's data is.
+    const locatesData = Boolean(stored.paths?.paths.length) || Object.keys(stored.replicaVolumes).length > 0;
+    if (config && !locatesData) await connection.call(ControlService.removeConfig, { configId: config.id });
+    return;
+  }
+  const { pins } = await listPins(connection);
   const used = pins.flatMap(({ name, hasData }) => (hasData ? name : []));
-  const paths = recorded.paths.map((path) =>
-    used.includes(volumeName(stack, path.name)) ? { ...path, isUnused: undefined } : path,
+  const markedAsUsed = (path: RecordedPath): RecordedPath =>
+    used.includes(volumeName(stack, path.name)) ? { ...path, isUnused: undefined } : path;
+  await changeStackRecord(connection, stack, (record) =>
+    withEachPath(withDeployedVolumes(withVariableNames(record, deployed), deployed), markedAsUsed),
   );
-  await writePaths(connection, stack, config, { ...recorded, paths });
 }

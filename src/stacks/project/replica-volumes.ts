@@ -26,16 +26,11 @@ import { isSpread } from "./one-node.js";
 
 export interface ReplicaFacts {
   readonly stack: Stack;
-  /** The {@link lastingMounts} of the services as they run, or as they last ran, by their full names. */
+  /** The lasting mounts of the services as they run, or as they last ran, by their full names. */
   readonly earlier: ReadonlyMap<string, readonly Mount[]>;
   /** The names in the file of the services that get new volumes. */
   readonly renewed: readonly string[];
   readonly nowMs: number;
-}
-
-/** Returns the mounts of a deployed service that do not follow from its file. */
-export function lastingMounts(spec: ServiceSpec | undefined): readonly Mount[] {
-  return mountsOf(spec).filter((mount) => isOfImage(mount) || RENEWAL.test(mount.source));
 }
 
 /** Gives a service, whose mounts are final otherwise, the volumes that it has had, or new ones in their place. */

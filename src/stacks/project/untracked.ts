@@ -1,9 +1,9 @@
 /** Keeps a fresh clone from removing the files that git does not track, such as keys, from a folder that is sent. */
 import { posix } from "node:path";
+import type { PathsRecord } from "../../api/generated/tswarm/v1/stack_records.js";
 import type { PathContent } from "./contents.js";
 import { pathOfName } from "./names.js";
 import { decisionFor, type FolderInput, trackedIn } from "./path-stores.js";
-import type { PathsRecord } from "./paths-record.js";
 
 /** Records one untracked file of each folder. Any other one will do later, since built files change their names. */
 export function planUntracked(
@@ -13,7 +13,7 @@ export function planUntracked(
 ): Pick<PathsRecord, "untracked"> {
   const { checkout, facts } = project;
   const examples = [...contents].flatMap(([name, { archives }]): [string, string][] => {
-    const before = facts.recorded.untracked?.[name];
+    const before = facts.recorded.untracked[name];
     const folder = pathOfName(name, checkout);
     const files = (archives.readOnly ?? archives.follow)?.files?.filter(({ kind, path }) => kind !== "folder" && path);
     if (before && (!files || files.some(({ path }) => path === before))) return [[name, before]];
@@ -26,5 +26,5 @@ export function planUntracked(
     }
     return [];
   });
-  return examples.length > 0 ? { untracked: Object.fromEntries(examples) } : {};
+  return { untracked: Object.fromEntries(examples) };
 }

@@ -136,7 +136,10 @@ export const LIMITED_CALLS: ReadonlyMap<string, CallRule> = new Map([
     return { ...request, onlyOfImages: true };
   }),
   // The leader applies these rules to each call that it makes for the deployment.
-  checked(DeploymentsService.submit, ({ plan }, scope) => scope.checkStack(plan?.stack ?? "")),
+  checked(DeploymentsService.submit, ({ plan }, scope) => {
+    scope.checkStack(plan?.stack ?? "");
+    if (plan?.record?.isRequired) throw scope.refusal();
+  }),
   checked(DeploymentsService.follow, ({ stack }, scope) => scope.checkStack(stack)),
   checked(DeploymentsService.listLostMigrations, ({ stack }, scope) => scope.checkStack(stack)),
   checked(Releases.begin, ({ stack }, scope) => scope.checkStack(stack)),

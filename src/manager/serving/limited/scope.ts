@@ -8,6 +8,7 @@ import { shortReference } from "../../../model/images/image-reference.js";
 import { asWritten } from "../../../model/images/service-images.js";
 import { type ClientLimit, isWithin, limitText } from "../../../model/labels/client-labels.js";
 import { STACK_LABEL } from "../../../model/labels/stack-labels.js";
+import { pathsConfigName } from "../../../model/stacks/project-volumes.js";
 import { readWorkload } from "../../../model/workload.js";
 import { permissionDenied, type StatusError, unavailable } from "../../../rpc/status-error.js";
 import type { StoreReader } from "../../../store/tables.js";
@@ -39,10 +40,11 @@ export class Scope {
     return isWithin(this.limit, (owner === undefined ? service : this.read.get("service", owner))?.spec);
   }
 
-  /** Whether a secret or a config belongs to the stack, or to a service that is shown. */
+  /** Whether a secret or a config belongs to the stack, is its record, or belongs to a service that is shown. */
   showsPayload({ id, spec }: Secret | Config): boolean {
     const { kind, names } = this.limit;
     if (kind === "stack" && names.includes(spec?.annotations?.labels[STACK_LABEL] ?? "")) return true;
+    if (kind === "stack" && names.some((name) => pathsConfigName(name) === spec?.annotations?.name)) return true;
     return this.read.all("service").some((service) => {
       if (!isWithin(this.limit, service.spec)) return false;
       const { secrets, configs } = readWorkload(service.spec?.task).settings;

@@ -17,7 +17,8 @@ import {
   PATHS_LABEL,
   REPLICA_VOLUMES_LABEL,
   VARIABLE_NAMES_LABEL,
-} from "../../../../model/stacks/project-volumes.js";
+} from "../../../../model/stacks/former-record-labels.js";
+import { RECORD_LABEL } from "../../../../model/stacks/record-config.js";
 import { TAKEOVER_LABEL } from "../../../../model/stacks/takeover-record.js";
 import { isStoppedByUser, USER_STOP_LABEL, withoutStop } from "../../../../model/stacks/user-stop.js";
 import { IMAGE_VOLUME_LABEL } from "../../../../model/volumes/image-volumes.js";
@@ -34,6 +35,7 @@ export const COMPOSE_MEANING: Feature = {
     internalLabel(CONTAINER_NAME_LABEL, "container"),
     internalLabel(EXPOSED_LABEL, "container"),
     internalLabel(USER_STOP_LABEL, "service"),
+    internalLabel(RECORD_LABEL, "config"),
     internalLabel(PATHS_LABEL, "config"),
     internalLabel(VARIABLE_NAMES_LABEL, "config"),
     internalLabel(COMPOSE_FILES_LABEL, "config"),

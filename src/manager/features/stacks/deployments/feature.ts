@@ -21,6 +21,7 @@ import {
   runningPlans,
   saveDeployment,
 } from "./records.js";
+import { recordRemovals } from "./stack-records.js";
 
 export const STACK_DEPLOYMENTS: Feature<LeaderDeployments> = {
   use: {
@@ -39,6 +40,7 @@ export const STACK_DEPLOYMENTS: Feature<LeaderDeployments> = {
   // The manager may have been behind, and their writes would end the holds of what the nodes have since got.
   afterForcedStart: interruptAll,
   tasks: { planFacts: factsOfRunningPlan },
+  record: recordRemovals,
   leader: (context) => new LeaderDeployments(context),
   rpcs: [
     {

@@ -28,6 +28,7 @@ import { checkPlan } from "./plan-check.js";
 import { DEPLOYMENTS, deploymentsOf, expiredRecords, openDeployments, PLAN_PARTS, partsOf } from "./records.js";
 import { RollbackChecks } from "./rollback-checks.js";
 import { DeploymentSession } from "./session.js";
+import { limitedPlan } from "./stack-records.js";
 import { StackRunner } from "./stack-runner.js";
 import { stackStatuses } from "./stack-status.js";
 import { unwatchedServiceIds } from "./unwatched-services.js";
@@ -95,7 +96,9 @@ export class LeaderDeployments implements LeaderPart {
       : [];
     const adopted = given.rollsBack ? adoptedUpdates(given, unwatched) : [];
     const inherited = [...superseded, ...adopted.filter(({ id }) => !superseded.some((one) => one.id === id))];
-    const parts = partsOf(id, { ...given, inherited, certificateId });
+    const whole = superseded.length > 0 ? this.#withInheritedRecord(given) : given;
+    const allowed = certificate?.limit ? store.view((read) => limitedPlan(read, whole)) : whole;
+    const parts = partsOf(id, { ...allowed, inherited, certificateId });
     this.#storing.add(id);
     try {
       for (const part of parts) {
@@ -166,6 +169,14 @@ export class LeaderDeployments implements LeaderPart {
     const { plan, deployment } = this.#runners.get(stack)?.runner.running ?? {};
     if (!rollsBack || !plan?.rollsBack || (limitedId && limitedId !== plan.certificateId)) return [];
     return isPruning(deployment!) ? [] : undoTargets(plan, deployment!.changes);
+  }
+
+  /** An undo that includes the superseded deployment returns to the checkout from before that one. */
+  #withInheritedRecord(plan: DeploymentPlan): DeploymentPlan {
+    const earlier = this.#runners.get(plan.stack)?.runner.running?.plan.record?.undone;
+    const undone = plan.record?.undone ?? plan.record?.begun;
+    if (!earlier || !undone) return plan;
+    return { ...plan, record: { ...plan.record!, undone: { ...undone, checkout: earlier.checkout } } };
   }
 
   #noticed(events: readonly StoreEvent[]): void {

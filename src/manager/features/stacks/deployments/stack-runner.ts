@@ -22,6 +22,8 @@ import { deployedService } from "../../../../rollout/progress-messages.js";
 import type { RolloutReporter, RoundResult } from "../../../../rollout/rollout.js";
 import { StatusError } from "../../../../rpc/status-error.js";
 import type { StoreEvent } from "../../../../store/change.js";
+import { newObjectId } from "../../../../store/object-id.js";
+import type { Transaction } from "../../../../store/transaction.js";
 import { asStatus } from "../../../calls/write-error.js";
 import type { LeaderContext } from "../../../feature.js";
 import { ActionApplier } from "../../../orchestrator/action-applier.js";
@@ -31,9 +33,10 @@ import { redactService } from "../../../task-rules/registry-credentials.js";
 import { servicesOf } from "../../monitoring/history/release-records.js";
 import { beginRelease, withRevisions } from "../../monitoring/history/releases.js";
 import { authorConnection } from "./author-connection.js";
-import { DEPLOYMENTS, openDeployments, readPlan, saveDeployment } from "./records.js";
+import { activeDeployment, DEPLOYMENTS, openDeployments, readPlan, saveDeployment } from "./records.js";
 import { runningSchemaMigration } from "./schema-migrations.js";
 import type { DeploymentSession } from "./session.js";
+import { hasOutdatedInputs, recordBeginning, recordEnd } from "./stack-records.js";
 
 /** How often a stack without changes is checked, and the pause after an error. */
 const TICK_MS = 1000;
@@ -154,10 +157,11 @@ export class StackRunner {
     let begun: Deployment | undefined;
     try {
       begun = await withRevisions(this.#context.store, stack, (tx) => {
-        if (isOutdated(plan, servicesOf(tx, stack).map(redactService))) return undefined;
+        if (isOutdated(plan, servicesOf(tx, stack).map(redactService)) || hasOutdatedInputs(tx, plan)) return undefined;
         const ended = superseded && { ...superseded, state: State.SUPERSEDED, supersededBy: next.author };
         if (ended) saveDeployment(tx, ended, this.#planOf(ended));
         const release = beginRelease(tx, { stack, origin, changesServices: changesServices(plan) }, next.author);
+        recordBeginning(tx, plan, () => newObjectId(this.#context.random));
         const running = { ...next, state: State.RUNNING, release, blocker: undefined, baseline: superseded?.baseline };
         DEPLOYMENTS.put(tx, running);
         return running;
@@ -215,12 +219,16 @@ export class StackRunner {
     const plan = this.#planOf(deployment);
     const { store } = this.#context;
     const { id, stack, release, changes } = deployment;
-    await withRevisions(store, stack, (tx) => saveDeployment(tx, deployment, plan)).catch((error: unknown) => {
+    const save = (tx: Transaction, saved: Deployment): void => {
+      if (isOver(saved) && activeDeployment(tx, stack)?.id === id) recordEnd(tx, plan, saved);
+      saveDeployment(tx, saved, plan);
+    };
+    await withRevisions(store, stack, (tx) => save(tx, deployment)).catch((error: unknown) => {
       if (!(error instanceof StatusError)) throw error;
       // The services have changed in any case, so the deployment is saved without its release.
       const warning = `the result of release ${release} of ${stack} could not be recorded: ${error.message}; the services are not affected, but the history shows the release as unfinished`;
       this.#sessionOf(id).report(changes.length, { warning });
-      return store.update((tx) => saveDeployment(tx, { ...deployment, release: 0 }, plan));
+      return store.update((tx) => save(tx, { ...deployment, release: 0 }));
     });
     this.#savedAtMs = performance.now();
     if (!isOver(deployment)) return;

@@ -16,8 +16,8 @@ import { unaryService } from "../../../calls/unary-service.js";
 import { checkManagers } from "../../../docker-guards/docker-managers.js";
 import type { Feature, FeatureContext, RecordChange } from "../../../feature.js";
 import { addExtension } from "../../../resource-records.js";
-import { afterDeployment, withChanges } from "./changes.js";
-import { VARIABLES, VARIABLES_KIND } from "./records.js";
+import { withChanges } from "./changes.js";
+import { noteDeployed, VARIABLES, VARIABLES_KIND } from "./records.js";
 import { noteRollbacks } from "./rollbacks.js";
 
 const MAX_PROJECTS = 1000;
@@ -91,10 +91,7 @@ function variablesService(context: FeatureContext) {
     },
     noteDeployedVariables: (request, cause) =>
       store.update((tx) => {
-        const stored = VARIABLES.get(tx, request.project);
-        const after = stored && afterDeployment(stored, request);
-        if (after?.entries.length === 0) VARIABLES.remove(tx, request.project);
-        else if (after && !VARIABLES.put(tx, after, 2 * MAX_PROJECT_BYTES)) {
+        if (!noteDeployed(tx, request)) {
           throw invalidArgument(
             "cannot record which variables the project's images use, because the list is too large",
           );
@@ -108,14 +105,14 @@ function storedOf(read: StoreReader, project: string): StoredVariables {
   return VARIABLES.get(read, project) ?? StoredVariables.fromPartial({ project });
 }
 
-function listed({ project, entries, imageNames }: StoredVariables): VariableList {
+function listed({ project, entries, imageNames, version }: StoredVariables): VariableList {
   const variables = entries.map(({ name, value, author, time, pendingVersion, isRolledBack }) => ({
     ...{ name, author, time, isRolledBack },
     isPending: pendingVersion > 0,
     isRemoved: value === undefined,
     isOfImages: imageNames.includes(name),
   }));
-  return { project, variables };
+  return { project, variables, version };
 }
 
 function changedEntries(before: StoredVariables | undefined, after: StoredVariables): StoredVariables["entries"] {

@@ -1,11 +1,6 @@
 /** Finds the volumes that are folders of Compose projects, which are deleted only by name, also after `tsctl down`. */
-import {
-  PATHS_CONFIG_SUFFIX,
-  PATHS_LABEL,
-  pathsConfigName,
-  volumeName,
-} from "../../../../model/stacks/project-volumes.js";
-import { jsonOf } from "../../../../model/text/decode.js";
+import { PATHS_CONFIG_SUFFIX, pathsConfigName, volumeName } from "../../../../model/stacks/project-volumes.js";
+import { recordIn } from "../../../../model/stacks/record-config.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import { PINS } from "./records.js";
 
@@ -16,11 +11,10 @@ export function projectVolumes(read: StoreReader): readonly string[] {
       .flatMap(({ name }) => [...name.matchAll(/_(?:dir|home)(?:--|$)/g)].map(({ index }) => name.slice(0, index)))
       .map((stack) => [pathsConfigName(stack), stack]),
   );
-  return read.all("config").flatMap(({ spec }) => {
-    const { name = "", labels = {} } = spec?.annotations ?? {};
+  return read.all("config").flatMap((config) => {
+    const name = config.spec?.annotations?.name ?? "";
     if (!name.endsWith(PATHS_CONFIG_SUFFIX)) return [];
     const stack = stacks.get(name) ?? name.slice(0, -PATHS_CONFIG_SUFFIX.length);
-    const paths = (jsonOf(labels[PATHS_LABEL] ?? "") as { readonly paths?: unknown } | undefined)?.paths;
-    return Array.isArray(paths) ? paths.map((path) => volumeName(stack, String(path?.name))) : [];
+    return recordIn(config)?.paths?.paths.map((path) => volumeName(stack, path.name)) ?? [];
   });
 }
