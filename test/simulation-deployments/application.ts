@@ -168,7 +168,7 @@ function service(role: Role, name: string, app: Application, client: Client, pla
   }
 }
 
-export function variableOf(spec: TaskSpec | undefined, name: "ROLE" | "SERVICE" | "VERSION"): string {
+export function variableOf(spec: TaskSpec | undefined, name: "ROLE" | "SERVICE" | "VERSION" | "PASSWORD"): string {
   return (
     containerOf(spec)
       ?.env.find((one) => one.startsWith(`${name}=`))

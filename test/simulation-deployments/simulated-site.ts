@@ -34,9 +34,11 @@ export interface SiteOptions {
 /** Where a command is typed. */
 interface Shell {
   readonly isRemote?: boolean;
+  /** Runs before each call of the command, which waits for it. */
+  readonly beforeCall?: (path: string) => Promise<void> | void;
 }
 
-interface Peer extends Caller {
+interface Peer extends Caller, Pick<Shell, "beforeCall"> {
   readonly isSelfDeploying?: boolean;
   /** Whether it is on another machine than the manager. */
   readonly isRemote?: boolean;
@@ -49,6 +51,11 @@ const NODE_METHODS = new Map(NODE_SERVICES.flatMap(Object.values).map((method) =
 const DEPLOYMENT_CALLS = /^\/tswarm\.v1\.(Deployments|Releases)\//;
 /** How long a change of leader waits for its writes. */
 const WRITES_MS = 5000;
+
+/** Tells whether a call may change something. A client that is killed between two others leaves the same behind. */
+export function isStep(path: string): boolean {
+  return !/\/(?:List|Get)\w*$/.test(path);
+}
 
 export class SimulatedSite implements Site {
   readonly stack = "shop";
@@ -146,8 +153,8 @@ export class SimulatedSite implements Site {
     return { services: this.state.all("service"), tasks: this.state.all("task") };
   }
 
-  run(client: Client, words: readonly string[], { isRemote = false }: Shell = {}): Command {
-    const caller: Peer = { isRemote, isSelfDeploying: client === "self-deploying" };
+  run(client: Client, words: readonly string[], shell: Shell = {}): Command {
+    const caller: Peer = { ...shell, isSelfDeploying: client === "self-deploying" };
     let output = "";
     const print = (text: string): void => {
       output += text;
@@ -223,6 +230,7 @@ export class SimulatedSite implements Site {
 
   async *#answer(caller: Peer, path: string, requests: readonly Buffer[]): AsyncGenerator<Buffer> {
     const request = requests[0]!;
+    await caller.beforeCall?.(path);
     if (caller.isKilled) await new Promise(() => {});
     if (caller.isSelfDeploying && DEPLOYMENT_CALLS.test(path)) throw unimplemented("unknown service");
     await this.#pause(8);

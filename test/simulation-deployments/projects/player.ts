@@ -5,7 +5,7 @@ import { isWithin } from "../../../src/model/volumes/volume-directories.js";
 import { canRun } from "../application.js";
 import { untilAtRest } from "../rest.js";
 import { perform, type Verdict } from "../simulate.js";
-import type { SimulatedSite } from "../simulated-site.js";
+import { isStep, type SimulatedSite } from "../simulated-site.js";
 import { Trace } from "../trace.js";
 import { Application } from "./application.js";
 import { Checkouts } from "./checkouts.js";
@@ -28,6 +28,7 @@ import {
 interface Typing {
   readonly machine?: Machine;
   readonly lostMs?: number | undefined;
+  readonly lostAtStep?: number | undefined;
 }
 
 const PATIENCE = ["--timeout", "1m"];
@@ -73,6 +74,8 @@ class ProjectPlayer {
   /** The latest `up`, if it has waited and succeeded. */
   #deployed: Up | undefined;
   #isElecting = false;
+  /** Counts the commands that may change what runs, so that an `up` can tell whether it is the latest. */
+  #operations = 0;
 
   constructor(
     private readonly site: SimulatedSite,
@@ -153,8 +156,16 @@ class ProjectPlayer {
     }
   }
 
+  /** After status 0, what the files say is what runs, whatever earlier commands are still under way. */
+  #checkVersion(version: string): void {
+    const versions = this.site.inspector.versions().get("web") ?? [];
+    if (versions.length === 0 || versions.some((one) => one !== version))
+      this.judge.broken(5, `up has succeeded, but its version does not run: web runs [${versions}], not ${version}`);
+  }
+
   async #perform(step: Operation): Promise<void> {
     const { site } = this;
+    if (step.kind !== "change leader" && step.kind !== "prune") this.#operations++;
     switch (step.kind) {
       case "up":
         return this.#up(step);
@@ -179,7 +190,7 @@ class ProjectPlayer {
   }
 
   async #up(step: Up & Operation): Promise<void> {
-    const { machine, prefers, lostMs } = step;
+    const { machine, prefers, lostMs, lostAtStep } = step;
     const flags = [...(step.flags ?? [])];
     const waiting = flags.includes("--no-wait") ? [] : ["--verify", "3s"];
     for (let left = ATTEMPTS; left > 0; left--) {
@@ -188,7 +199,10 @@ class ProjectPlayer {
       const named = filesIn(this.#project.mounts).filter((file) => after("--follow").includes(`./${file}`));
       const file = this.checkouts.writeCompose(machine);
       const words = ["up", "--file", file, "--resolve-image", "never", ...PATIENCE, ...waiting, ...flags];
-      const { status, output } = await this.#application.whileReplacing(named, this.#run(words, { machine, lostMs }));
+      const [{ version }, number] = [this.checkouts, this.#operations];
+      const command = this.#run(words, { machine, lostMs, lostAtStep });
+      const { status, output } = await this.#application.whileReplacing(named, command);
+      if (status === 0 && waiting.length > 0 && number === this.#operations) this.#checkVersion(version);
       if (status === 0 && waiting.length > 0) this.#deployed = step;
       const offers = [...output.matchAll(OFFER)].filter(([, , path]) => !flags.includes(path!));
       const [, flag, path] = offers.find((one) => one[1] === prefers) ?? offers[0] ?? [];
@@ -200,9 +214,13 @@ class ProjectPlayer {
 
   async #run(
     words: readonly string[],
-    { machine = "node", lostMs }: Typing = {},
+    { machine = "node", lostMs, lostAtStep }: Typing = {},
   ): Promise<{ readonly status: number | undefined; readonly output: string }> {
-    const command = this.site.run("tsctl", words, { isRemote: machine === "laptop" });
+    let steps = 0;
+    const beforeCall = (path: string): void => {
+      if (isStep(path) && ++steps === lostAtStep) command.kill();
+    };
+    const command = this.site.run("tsctl", words, { isRemote: machine === "laptop", beforeCall });
     if (lostMs !== undefined) void this.site.sleep(lostMs).then(command.kill);
     const status = await command.status;
     const output = command.output();

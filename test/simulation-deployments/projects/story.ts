@@ -72,6 +72,8 @@ export type Operation = (
   readonly nextMs?: number;
   /** When the client is killed. */
   readonly lostMs?: number;
+  /** Before which of its calls that may change something the client is killed. */
+  readonly lostAtStep?: number;
 };
 
 export type Step = Change | Operation;
