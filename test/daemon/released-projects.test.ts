@@ -12,6 +12,10 @@ const ALLOWED = "10.77.0.19";
 /** The host name of the container that Compose had started for `queue`. */
 const QUEUE_HOSTNAME = "e63383ec2c4d";
 
+interface Labelled {
+  readonly labels: Record<string, string>;
+}
+
 function hasObjects(t: ExecutionContext, host: ReleasedHost): void {
   const { archive } = host;
   const changing = {
@@ -119,8 +123,10 @@ test.serial(
     // The node's record shows `up` the edit of users.txt. That of db.json does not count, and nothing else changes.
     const specs = (): readonly unknown[] =>
       host.shown("service", "inspect", "wiki_queue", "wiki_watch", "wiki_web").map(({ spec }) => spec);
-    const expected = specs() as readonly { task: { container: { labels: Record<string, string> } } }[];
+    const expected = specs() as readonly { annotations: Labelled; task: { container: Labelled } }[];
     expected[0]!.task.container.labels["com.tswarm.file-edits"] = "1";
+    // This label comes with a service's next update, and causes none.
+    expected[0]!.annotations.labels["tswarm.stack.defaults"] = "0.7";
     tsctl("wiki", "up", "--no-wait");
     t.deepEqual(specs(), expected);
 

@@ -19,7 +19,9 @@ function deploy(keys: object, ...flags: readonly string[]) {
   const file = join(cluster.directory, "compose.json");
   const command = inShell("trap 'echo signal >>/out/log; exit 0' TERM; while :; do sleep 0.1; done");
   const db = { image: "db:1", pull_policy: "never", command, volumes: [`${folder}:/out`], ...keys };
-  writeFileSync(file, JSON.stringify({ services: { db: { deploy: { update_config: { monitor: "100ms" } }, ...db } } }));
+  const services = { db: { deploy: { update_config: { monitor: "100ms" } }, ...db } };
+  // The tests look at what a failed hook leaves.
+  writeFileSync(file, JSON.stringify({ services, "x-tswarm-rollback": false }));
   return cluster.outcomeMeanwhile(["stack", "deploy", "-c", file, ...flags, "shop"]);
 }
 
