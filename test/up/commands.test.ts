@@ -145,16 +145,13 @@ test("up refuses the default of a variable that was set, and no other", async (t
   t.true(containerOf(service("db").spec!.task)!.env.includes("PASSWORD=default"));
 });
 
-test("stack deploy warns of a default and of an override file, and --strict passes", async (t) => {
+test("stack deploy refuses a default and warns of an override file, and --strict passes", async (t) => {
   const { deploy, folder, service } = await start(t, withDefaults(1));
   await deploy("", 0, { PW: "hunter2" });
   t.notRegex(Object.keys(service("db").spec!.annotations!.labels).join(), /tswarm\.stack/);
   writeFileSync(join(folder, "compose.override.yaml"), "");
-  const output = await deploy("--strict");
-  t.regex(oneLine(output), /compose.override.yaml is not read; .*"tsctl up"/);
-  t.regex(
-    output,
-    /variable PW is not set, so its default value is used, which changes the following: env PASSWORD of service shop_db\n/,
-  );
-  t.notRegex(output, /LEVEL|hunter2/);
+  const refusal = await deploy("", 1);
+  t.regex(refusal, /variable PW is no longer set, which would change env PASSWORD of service shop_db\n/);
+  t.notRegex(refusal, /LEVEL|hunter2/);
+  t.regex(oneLine(await deploy("--strict --accept-defaults")), /compose.override.yaml is not read; .*"tsctl up"/);
 });

@@ -4,10 +4,12 @@
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import test, { type ExecutionContext } from "ava";
+import { DeployedFile } from "../../src/api/generated/tswarm/v1/checkout.js";
 import { systemClock } from "../../src/async/clock.js";
-import { commandWithFiles, formerFiles, recordOf } from "../../src/cli/up/former-files.js";
+import { commandWithFiles } from "../../src/cli/checkout/command-line.js";
 import { findProject } from "../../src/cli/up/project.js";
 import { oneLine } from "../../src/model/text/message-parts.js";
+import { formerFiles, recordedFolder, recordedPath } from "../../src/stacks/checkout/former-files.js";
 import { expectStatus } from "../cli/run.js";
 import { serveVolumes } from "../cli/serve-volumes.js";
 import { WITHOUT_HEARTBEATS } from "../manager/manager-group.js";
@@ -60,14 +62,14 @@ test("a forgotten file is refused, also by run and after down, until it is given
   t.regex(await tsctl("up --strict"), /nothing to change/);
 });
 
-test("the default override file counts, and another checkout is refused only if it has the file", async (t) => {
+test("the default override file counts, whether another checkout has the file or not", async (t) => {
   const files = { "compose.yaml": BASE, "compose.override.yaml": PROD };
   const { tsctl } = await start(t, files);
   await tsctl("up");
   const { folder } = checkout(t, files);
   t.regex(await tsctl("up -f ./compose.yaml", 1, {}, folder), /read \S+compose.override.yaml/);
   rmSync(join(folder, "compose.override.yaml"));
-  t.regex(await tsctl("up --strict", 0, {}, folder), /override.yaml, which this checkout does not have/);
+  t.regex(await tsctl("up", 1, {}, folder), /override.yaml, which this checkout does not have/);
 });
 
 for (const [title, prod, flags, wanted] of [
@@ -94,7 +96,9 @@ for (const [title, prod, flags, wanted] of [
 
 test("files in a folder below are found from the top", (t) => {
   const { folder: directory } = checkout(t, { "compose.yaml": BASE, "deploy/prod.yaml": BASE });
-  const recorded = recordOf(findProject({ directory, env: {}, files: ["deploy/prod.yaml"] })!);
+  const deployed = findProject({ directory, env: {}, files: ["deploy/prod.yaml"] })!;
+  const file = DeployedFile.fromPartial({ path: recordedPath(deployed, "deploy/prod.yaml") });
+  const recorded = { files: [file], folder: recordedFolder(deployed) };
   t.deepEqual(formerFiles(findProject({ directory, env: {} })!, recorded).lacking, ["deploy/prod.yaml"]);
 });
 

@@ -8,13 +8,15 @@ import { tsctl } from "../../model/text/shell-quote.js";
 import { unlessStatus } from "../../operations/connection.js";
 import { listServices } from "../../operations/objects.js";
 import { Status } from "../../operations/rpc-status.js";
+import { outdatedInFile } from "../../stacks/checkout/observe-values.js";
+import { openCheckout } from "../../stacks/project/checkout.js";
+import { outdatedReason, refuse } from "../checkout/refusal.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError } from "../failure.js";
 import type { Invocation } from "../invocation.js";
 import { printChanged } from "../render/list.js";
 import { markAnswers } from "../short-help.js";
 import { searchProject } from "../up/project-flags.js";
-import { refuseReplacedImport } from "../up/replaced-values.js";
 import { addProjectFlag, projectArguments, projectName } from "./project.js";
 import { givenValues, importedValues } from "./values.js";
 
@@ -45,7 +47,11 @@ export const ENV_IMPORT_COMMAND: CommandDefinition = {
     const { projectDirectory = resolve() } = (await searchProject(invocation)) ?? {};
     const path = invocation.args[0] ?? relative(".", join(projectDirectory, ".env"));
     const values = await importedValues(invocation, path);
-    await refuseReplacedImport(invocation, await invocation.connect(), { project, path, values }, projectDirectory);
+    if (invocation.flags.allowReplacedValues !== true) {
+      const checkout = openCheckout(projectDirectory, invocation.terminal.env);
+      const outdated = await outdatedInFile(await invocation.connect(), checkout, { project, path, values });
+      if (outdated.length > 0) refuse(invocation.terminal, [outdatedReason(outdated, ".")]);
+    }
     await change(invocation, { project, values, onlyAdds: invocation.flags.replace !== true }, "stored");
   },
 };

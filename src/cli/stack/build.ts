@@ -19,7 +19,7 @@ import type { Invocation } from "../invocation.js";
 import { printWarnings } from "../render/warnings.js";
 import type { Terminal } from "../terminal.js";
 import { type Builder, failedBuildAdvice, wrongPlatformAdvice } from "./cross-build.js";
-import { type LoadedStack, readLiveStack, refuseUnset } from "./load.js";
+import { type LoadedStack, readLiveStack } from "./load.js";
 
 export const STANDARD_ERROR = 2;
 
@@ -40,7 +40,6 @@ export async function buildStack(
     connection.call(ControlService.listNodes, { filters: undefined }),
     readLiveStack(connection, loaded),
   ]);
-  refuseUnset(stack, live);
   if (!stack.services.some(({ build }) => build)) {
     printWarnings(invocation.terminal, ["--build has no effect, because no service has a build section"]);
     return new Map();

@@ -2,10 +2,7 @@
 import type { Connection } from "../../operations/connection.js";
 import { missingBinds } from "../../rollout/checks/node-obstacles.js";
 import { Refusal } from "../../rollout/checks/refusal.js";
-import type { LiveObjects } from "../../rollout/plan/live-stack.js";
 import type { StackPlan } from "../../rollout/plan/plan.js";
-import { changeTexts, defaultChanges } from "../../stacks/deploy/unset-variables.js";
-import { loadWith } from "../../stacks/deploy/variable-uses.js";
 import { overrideOf } from "../up/project.js";
 import type { LoadedStack } from "./load.js";
 
@@ -20,16 +17,14 @@ export async function composeWarnings(
   connection: Connection,
   stack: LoadedStack,
   plan: StackPlan,
-  live: LiveObjects,
   waits: boolean,
 ): Promise<readonly string[]> {
-  const { request, defaulted = [] } = stack;
+  const { request } = stack;
   if (!request) return [];
   const missing = await missingBinds(connection, plan);
   if (missing.length > 0 && waits) throw new Refusal(missing, OF_PROJECT);
   // A user who names several files has left the override file out on purpose.
   const override = request.files.length === 1 && overrideOf(request.files[0]!);
-  const changes = defaultChanges(stack, live, defaulted, (names, value) => loadWith(request, names, value));
   return [
     ...missing.map((text) => `${text}; ${OF_PROJECT}`),
     ...(override
@@ -37,6 +32,5 @@ export async function composeWarnings(
           `${override} is not read; its settings are therefore left out; to apply them, add the file with -c, or use "tsctl up", which reads the file automatically`,
         ]
       : []),
-    ...changeTexts(changes, "is not set, so its default value is used, which changes the following:"),
   ];
 }

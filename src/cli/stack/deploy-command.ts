@@ -4,17 +4,18 @@ import type { Action } from "../invocation.js";
 import { addWaitFlags } from "../service/progress/wait.js";
 import { planRelease, WATCH_MS } from "../up/release.js";
 import { addDeploymentFlags, beginDeployment, deployLoaded } from "./deploy.js";
-import { addStackFileFlags, addStackImageFlags, readStack } from "./load.js";
+import { addStackFileFlags, addStackImageFlags, readStack, withCheckedCheckout } from "./load.js";
 import { PlanBasis, withCurrentBasis } from "./plan-basis.js";
 
 const deployStack: Action = async (given) => {
   const run = await beginDeployment(given);
-  const stack = await readStack(run.invocation);
+  const loaded = await readStack(run.invocation);
   const connection = await given.connect();
   return withCurrentBasis(given, async () => {
-    const basis = await PlanBasis.read(connection, stack.name);
+    const basis = await PlanBasis.read(connection, loaded.name);
+    const { stack, checkout } = await withCheckedCheckout(given, connection, loaded, basis.record.checkout, "deploy");
     const { command, adjust } = await planRelease(run, connection, stack);
-    return deployLoaded(command, connection, stack, { builds: given.flags.build === true, basis, adjust });
+    return deployLoaded(command, connection, stack, { builds: given.flags.build === true, basis, checkout, adjust });
   });
 };
 

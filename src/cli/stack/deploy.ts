@@ -16,6 +16,8 @@ import { createObjects } from "../../stacks/deploy/create-objects.js";
 import { leftByUndo, switchedMounts } from "../../stacks/deploy/data-left-behind.js";
 import { type NewRight, newRights, rightsTexts } from "../../stacks/deploy/new-rights.js";
 import { addBudgetFlag } from "../budget-flag.js";
+import type { CheckedCheckout } from "../checkout/check.js";
+import { addCheckoutFlags } from "../checkout/flags.js";
 import { CommandError, ExitCode, UsageError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Invocation } from "../invocation.js";
@@ -50,13 +52,12 @@ export interface DeploymentCommand {
 export interface DeploymentStages {
   readonly builds: boolean;
   readonly basis: PlanBasis;
+  readonly checkout: CheckedCheckout;
   /** What becomes of the stack's record. */
   readonly edits?: readonly RecordEdits[];
   readonly deployedVariables?: DeploymentPlan["deployedVariables"];
   /** Runs once, when all checks have passed. */
   readonly beforeChanges?: (plan: StackPlan) => Promise<void>;
-  /** Runs in its place when the plan had to be made again. */
-  readonly afterNewPlan?: () => Promise<void>;
   /** Changes what is submitted. */
   readonly adjust?:
     | ((deployment: DeploymentPlan, plan: StackPlan, display: StackDisplay) => Promise<DeploymentPlan>)
@@ -104,8 +105,8 @@ export async function deployLoaded(
   stack: LoadedStack,
   stages: DeploymentStages,
 ): Promise<number> {
-  const { builds, basis, edits = [], deployedVariables } = stages;
-  const { beforeChanges, afterNewPlan, adjust, aroundRollout = (rollOut) => rollOut() } = stages;
+  const { builds, basis, checkout, edits = [], deployedVariables } = stages;
+  const { beforeChanges, adjust, aroundRollout = (rollOut) => rollOut() } = stages;
   const flags = new FlagReader(invocation.flags);
   const beganMs = invocation.terminal.now();
   const raisesLevel = await checkLevel(connection);
@@ -123,7 +124,7 @@ export async function deployLoaded(
   };
   return withCurrentPlan(stack.name, display, async () => {
     await basis.check();
-    const { plan, live } = await planStack(invocation, connection, stack, built, undefined, (...planned) => {
+    const { plan, live } = await planStack(invocation, connection, stack, built, (...planned) => {
       if (!flags.isSet("--allow-privileges")) refusePrivileges(newRights(...planned));
     });
     const rights = newRights(plan, live);
@@ -133,18 +134,18 @@ export async function deployLoaded(
       display.warn(line);
     checkStrict("nothing was changed");
     // --strict does not count these: they are guesses, and must not fail a deployment that repairs a service.
-    printWarnings(given.terminal, await composeWarnings(connection, stack, plan, live, !settings.detach));
+    printWarnings(given.terminal, await composeWarnings(connection, stack, plan, !settings.detach));
     printWarnings(given.terminal, switchedMounts(plan));
     printWarnings(given.terminal, await addressWarnings(connection, plan, live, prunes));
     await warnOfDeployment(given, connection, plan);
     printWarnings(given.terminal, await renamedStackWarnings(connection, plan, live));
     if (isImagesOnly) await refuseHeldImages(connection, plan);
+    await checkout.confirm(live);
     if (raisesLevel && !display.hasBegun) {
       await raiseLevel(connection);
       display.tell("the cluster's upgrade is now final; from here on, the way back is a recovery from backups");
     }
     if (!display.hasBegun) await beforeChanges?.(plan);
-    else await afterNewPlan?.();
     const endOtherHolds = isImagesOnly ? undefined : await settleHolds(connection, plan, display);
     const wasHeld = endOtherHolds !== undefined;
     const rollsBack = settings.rollsBack === true && !wasHeld;
@@ -161,7 +162,11 @@ export async function deployLoaded(
       origin,
     });
     const adjusted = (await adjust?.(ofFiles, plan, display)) ?? ofFiles;
-    const deployment: DeploymentPlan = { ...adjusted, ...basis.planWith(edits), deployedVariables };
+    const deployment: DeploymentPlan = {
+      ...adjusted,
+      ...basis.planWith([checkout.edits, ...edits]),
+      deployedVariables,
+    };
     const leftFiles = await watchLeftFiles(
       connection,
       deployment.services.map(({ spec, before }) => spec && before),
@@ -204,6 +209,7 @@ export function addDeploymentFlags(command: Command): void {
       "Allow the services of an existing stack to gain the keys privileged, devices or gpus, or a less strict security_opt",
     );
   markAnswers(command, "--accept-overrides", "--allow-privileges");
+  addCheckoutFlags(command);
   addMessageFlag(command);
   addBudgetFlag(command);
 }

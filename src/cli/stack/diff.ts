@@ -2,6 +2,7 @@
 
 import { isArchiveSecret } from "../../model/stacks/project-files.js";
 import type { Connection } from "../../operations/connection.js";
+import { readStackRecord } from "../../operations/stack-record.js";
 import { withoutReleased } from "../../rollout/clean-up.js";
 import { changesAnything, type StackPlan } from "../../rollout/plan/plan.js";
 import { switchedMounts } from "../../stacks/deploy/data-left-behind.js";
@@ -15,38 +16,46 @@ import { visible } from "../render/table.js";
 import { printWarnings } from "../render/warnings.js";
 import { composeWarnings } from "./compose-warnings.js";
 import { holdWarnings } from "./holds.js";
-import { addStackFileFlags, addStackImageFlags, type LoadedStack, planStack, readStack, unsetProblem } from "./load.js";
+import {
+  addStackFileFlags,
+  addStackImageFlags,
+  type LoadedStack,
+  planStack,
+  readStack,
+  withCheckedCheckout,
+} from "./load.js";
 import { driftLines, pauseLines, planJson, planText, rightsLines, upToDateText } from "./plan-text.js";
 import { renamedStackWarnings, schemaLossWarnings } from "./volumes.js";
 
 const diffStack: Action = async (invocation) => {
-  const stack = await readStack(invocation);
-  return showDifferences(invocation, await invocation.connect(), stack);
+  const loaded = await readStack(invocation);
+  const connection = await invocation.connect();
+  const { record } = await readStackRecord(connection, loaded.name);
+  const { stack, checkout } = await withCheckedCheckout(invocation, connection, loaded, record.checkout, "diff");
+  const refusals = checkout.reasons.map(({ message }) => `a deployment would be refused: ${message}`);
+  printWarnings(invocation.terminal, refusals);
+  return showDifferences(invocation, connection, stack, undefined, refusals);
 };
 
-/** Prints what a deployment would change. @returns the exit status */
+/** Prints what a deployment would change. @param refusals the warnings that were printed before @returns the exit status */
 export async function showDifferences(
   invocation: Invocation,
   connection: Connection,
   stack: LoadedStack,
   showMore?: (plan: StackPlan) => void,
+  refusals: readonly string[] = [],
 ): Promise<number> {
   const { terminal, settings } = invocation;
   const flags = new FlagReader(invocation.flags);
   const isPruned = flags.isSet("--prune");
-  const refusals: string[] = [];
-  const planned = await planStack(invocation, connection, stack, undefined, (loaded, objects) => {
-    const problem = unsetProblem(loaded, objects);
-    if (problem) refusals.push(`a deployment would be refused: ${problem}`);
-    printWarnings(terminal, refusals);
-  });
+  const planned = await planStack(invocation, connection, stack);
   const { live, warnings } = planned;
   const listed = planned.plan.orphans.filter((one) => !isArchiveSecret(one));
   const plan = { ...planned.plan, orphans: await withoutReleased(connection, stack.name, listed) };
   const lost = await schemaLossWarnings(connection, plan.stack);
   const guesses = [
     ...lost,
-    ...(await composeWarnings(connection, stack, plan, live, false)),
+    ...(await composeWarnings(connection, stack, plan, false)),
     ...switchedMounts(plan),
     ...(await renamedStackWarnings(connection, plan, live)),
     ...(await holdWarnings(connection, plan)),

@@ -1,14 +1,15 @@
 /** Reads the stack that a command line names, and plans its deployment. */
 
+import { dirname, resolve as resolvePath } from "node:path";
 import type { Command } from "commander";
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import type { DeployedCheckout } from "../../api/generated/tswarm/v1/checkout.js";
 import type { ClusterImage } from "../../api/generated/tswarm/v1/cluster_images.js";
 import type { PlannedPins } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { APPLY_FLAG } from "../../model/stacks/ignored-by-docker.js";
 import { canMakeAttachable } from "../../operations/attachable-networks.js";
 import type { Connection } from "../../operations/connection.js";
-import { ClientError } from "../../operations/failure.js";
 import { previewImages } from "../../operations/image/service-writes.js";
 import { findByNames } from "../../operations/image/short-names.js";
 import { checkPastedLabels } from "../../rollout/checks/check-labels.js";
@@ -17,6 +18,7 @@ import { withHandovers } from "../../rollout/plan/handover-plan.js";
 import { type LiveObjects, readLiveObjects } from "../../rollout/plan/live-stack.js";
 import { planDeployment, type StackPlan } from "../../rollout/plan/plan.js";
 import type { Stack } from "../../rollout/stack.js";
+import type { CheckoutContent } from "../../stacks/checkout/observe.js";
 import { loadImages } from "../../stacks/compose/images-only.js";
 import { loadStack, type StackRequest } from "../../stacks/compose/load.js";
 import { chooseOwnImages, imageNames, type OwnImages } from "../../stacks/deploy/cluster-images.js";
@@ -27,8 +29,8 @@ import { type ResolvePolicy, resolveImages, withRebuilds } from "../../stacks/de
 import { withNewImages } from "../../stacks/deploy/images-only.js";
 import { checkConflicts, checkMeaning } from "../../stacks/deploy/preconditions.js";
 import { readIgnoredKeys } from "../../stacks/deploy/read-ignored-keys.js";
-import { unsetChanges, unsetText } from "../../stacks/deploy/unset-variables.js";
 import { VariableUses } from "../../stacks/deploy/variable-uses.js";
+import { type CheckedCheckout, checkCheckout } from "../checkout/check.js";
 import { repeated } from "../command-maker.js";
 import { UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
@@ -46,10 +48,6 @@ export { readLimited, readOrRefuse };
 export interface LoadedStack extends Stack {
   /** What the stack was read from, so that it can be read again without some keys. */
   readonly request?: StackRequest;
-  /** The variables that the files use, and that have neither a value nor a default. */
-  readonly unset?: ReadonlySet<string>;
-  /** Those that have only a default. */
-  readonly defaulted?: readonly string[];
   /** Returns objects that were just read, on the first call only. Reading them again would send all secrets again. */
   readonly takeLive?: () => LiveObjects | undefined;
   /** With --images-only, makes the services from those of the cluster. Until then, the stack has none. */
@@ -60,18 +58,22 @@ export interface LoadedStack extends Stack {
   readonly afterImages?: (draft: StackPlan) => Promise<ReadonlyMap<string, ServiceSpec>>;
 }
 
+export interface StackOfFiles extends LoadedStack {
+  readonly content: CheckoutContent;
+}
+
 /** Reads the files of --compose-file. Its warnings depend on the cluster, so {@link planStack} prints them. @throws UsageError with one line */
-export async function readStack(invocation: Invocation): Promise<LoadedStack> {
+export async function readStack(invocation: Invocation): Promise<StackOfFiles> {
   const request = { ...(await readRequest(invocation)), readsBuilds: invocation.flags.build === true };
-  if (invocation.flags.imagesOnly === true) return readImagesOnly(new FlagReader(invocation.flags), request);
-  const unset = new Set<string>();
+  const projectDirectory = resolvePath(request.directory, dirname(request.files[0]!));
+  const ofCheckout = { ...request, name: invocation.args[0]!, projectDirectory };
+  if (invocation.flags.imagesOnly === true) {
+    const stack = readImagesOnly(new FlagReader(invocation.flags), request);
+    return { ...stack, content: { request: { ...ofCheckout, imagesOnly: true } } };
+  }
   const uses = new VariableUses();
-  return {
-    ...readOrRefuse(() => loadStack({ ...request, whenUnset: (name) => void unset.add(name), whenUsed: uses.note })),
-    request,
-    unset,
-    defaulted: [...uses.missing].filter((name) => !unset.has(name)),
-  };
+  const stack = readOrRefuse(() => loadStack({ ...request, whenUnset: uses.noteEmpty, whenUsed: uses.note }));
+  return { ...stack, request, content: { request: ofCheckout, read: { stack, uses } } };
 }
 
 /** @param own the flags that only the calling command has @throws UsageError */
@@ -96,18 +98,24 @@ export async function readLiveStack(
   return { stack: loaded.basedOn?.(live.services) ?? loaded, live };
 }
 
-/** Says what unset variables would change in running services; undefined for nothing. */
-export function unsetProblem(stack: LoadedStack, live: LiveObjects): string | undefined {
-  const { request, unset = new Set<string>() } = stack;
-  const load = (variable: string, value: string) =>
-    loadStack({ ...request!, readsBuilds: false, whenUnset: (name) => (name === variable ? value : undefined) });
-  return unsetText(unsetChanges(stack, live, [...unset], load));
-}
-
-/** @throws ClientError when an unset variable would change a running service */
-export function refuseUnset(stack: LoadedStack, live: LiveObjects): void {
-  const problem = unsetProblem(stack, live);
-  if (problem) throw new ClientError(`nothing was changed: ${problem}`);
+/** Compares the checkout with the deployed one. The returned stack keeps the objects read for that. @throws ClientError */
+export async function withCheckedCheckout(
+  invocation: Invocation,
+  connection: Connection,
+  loaded: StackOfFiles,
+  recorded: DeployedCheckout | undefined,
+  verb: "deploy" | "diff",
+): Promise<{ readonly stack: LoadedStack; readonly checkout: CheckedCheckout }> {
+  const { stack, live } = await readLiveStack(connection, loaded);
+  const checkout = await checkCheckout(invocation, connection, {
+    verb,
+    content: loaded.content,
+    recorded,
+    stack,
+    live,
+  });
+  const unread = [live];
+  return { stack: { ...loaded, takeLive: () => unread.pop() }, checkout };
 }
 
 /** Adds the flags that say which files a stack is made of. */
@@ -183,13 +191,11 @@ export async function planStack(
   connection: Connection,
   given: LoadedStack,
   built: ReadonlyMap<string, ClusterImage> = new Map(),
-  checkUnset: (stack: LoadedStack, live: LiveObjects) => void = refuseUnset,
   checkPlan?: (plan: StackPlan, live: LiveObjects) => void,
 ): Promise<PlannedStack> {
   const { terminal, settings } = invocation;
   const flags = new FlagReader(invocation.flags);
   const { stack: loaded, live } = await readLiveStack(connection, given);
-  checkUnset(loaded, live);
   const kept = await findByNames(connection, imageNames(loaded));
   const { request } = loaded;
   const keepsIgnoring = request && !flags.isSet(APPLY_FLAG) && loaded.services.some(({ newKeys }) => newKeys);

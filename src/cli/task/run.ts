@@ -10,6 +10,7 @@ import { readWorkload } from "../../model/workload.js";
 import type { Connection } from "../../operations/connection.js";
 import { NotFoundError } from "../../operations/failure.js";
 import { findService, serviceName } from "../../operations/objects.js";
+import { addCheckoutFlags } from "../checkout/flags.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
 import { alternativeToComposeFlag } from "../docker-compatibility.js";
 import { CommandError, ExitCode, UsageError } from "../failure.js";
@@ -31,6 +32,7 @@ const PROJECT_FLAGS = ["--file", "--project-name", "--project-directory", "--env
 /** These have no effect on a deployed service's settings. */
 const FILE_FLAGS = [
   "--build",
+  "--accept-checkout",
   "--accept-defaults",
   "--allow-privileges",
   "--allow-replaced-values",
@@ -146,11 +148,6 @@ export const RUN_COMMAND: CommandDefinition = {
       )
       .option("--build", "Build the service if it has a build: section, even if its image would be pulled")
       .option("--no-build", "Use the image that is deployed, or was built before")
-      .option("--accept-defaults", "Run even if a variable or a Compose file that the last up used is missing now")
-      .option(
-        "--allow-replaced-values",
-        "Start dependencies with your older values of secrets and variables, even if another checkout has deployed newer ones",
-      )
       .option(
         "--allow-privileges",
         "Allow the services of an existing stack to gain the keys privileged, devices or gpus, or a less strict security_opt",
@@ -158,7 +155,8 @@ export const RUN_COMMAND: CommandDefinition = {
       .option("--with-registry-auth", "Send registry credentials to the nodes")
       .option("-q, --quiet", "Suppress progress output");
     addFolderFlags(command);
-    markAnswers(command, "--accept-defaults", "--allow-replaced-values", "--allow-privileges");
+    addCheckoutFlags(command);
+    markAnswers(command, "--allow-privileges");
   },
   helpText: `
 The task has the service's image, variables, secrets, configs and networks, and COMMAND is passed to its entrypoint. It gets no traffic, and is removed when the command or tsctl ends. Outside of a Compose project, named volumes are read-only. In a project, COMMAND can write wherever the service can, except to the volumes of a running database server. Flags must come before SERVICE.

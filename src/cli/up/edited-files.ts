@@ -9,13 +9,13 @@ import { ClientError, unlessFailed } from "../../operations/failure.js";
 import { findNode, listServices, SELF } from "../../operations/objects.js";
 import { readStackRecord } from "../../operations/stack-record.js";
 import { nameOf, readLiveObjects } from "../../rollout/plan/live-stack.js";
+import { formerFiles } from "../../stacks/checkout/former-files.js";
 import { loadStack } from "../../stacks/compose/load.js";
 import { shortList } from "../../stacks/compose/warnings.js";
 import { openCheckout } from "../../stacks/project/checkout.js";
 import { nameIn } from "../../stacks/project/conflicts.js";
 import { differingFiles } from "../../stacks/project/differing-files.js";
 import { precedentOf, readEarlier } from "../../stacks/project/earlier-mounts.js";
-import { readFileNames } from "../../stacks/project/file-names.js";
 import { compareWithNode } from "../../stacks/project/node-files.js";
 import { observeCluster } from "../../stacks/project/observe.js";
 import { findUses } from "../../stacks/project/path-uses.js";
@@ -25,7 +25,6 @@ import type { Invocation } from "../invocation.js";
 import { visible } from "../render/table.js";
 import { printWarnings } from "../render/warnings.js";
 import { isThisNode } from "../settings.js";
-import { formerFiles } from "./former-files.js";
 import type { ComposeProject } from "./project.js";
 import { searchProject } from "./project-flags.js";
 import { loadableProject } from "./stored-variables.js";
@@ -49,7 +48,10 @@ export async function tellOfEditedFiles(invocation: Invocation, stack: string, r
   try {
     const connection = await invocation.connect();
     // The tasks have the mounts of the files that `up` has read, which nobody repeats for a restart.
-    const { files, lacking, projectDirectory } = formerFiles(found, await readFileNames(connection, stack));
+    const { files, lacking, projectDirectory } = formerFiles(
+      found,
+      (await readStackRecord(connection, stack)).record.checkout,
+    );
     const project = lacking.length > 0 ? { ...found, files, projectDirectory } : found;
     const edited = await findEdited(invocation, connection, await loadableProject(connection, project), running);
     if (edited.size === 0) return;

@@ -1,13 +1,16 @@
 /** Reads a project for `tsctl pull` and `tsctl build`. */
+
 import type { Command } from "commander";
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Connection } from "../../operations/connection.js";
 import { listServices } from "../../operations/objects.js";
+import { nameOf } from "../../rollout/plan/live-stack.js";
 import { STACK_LABEL, type Stack } from "../../rollout/stack.js";
+import { missingInImages, variablesOf } from "../../stacks/checkout/observe-variables.js";
+import { BUILD } from "../../stacks/checkout/settings.js";
 import { loadStack, type StackRequest } from "../../stacks/compose/load.js";
-import { lostInImages } from "../../stacks/deploy/image-variables.js";
+import { shortList } from "../../stacks/compose/warnings.js";
 import { checkMeaning } from "../../stacks/deploy/preconditions.js";
-import { changeTexts } from "../../stacks/deploy/unset-variables.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Invocation } from "../invocation.js";
 import { printWarnings } from "../render/warnings.js";
@@ -45,8 +48,17 @@ export async function readImageProject(
   const live = await listServices(connection, { labels: { [STACK_LABEL]: whole.name } });
   checkMeaning(whole, live);
   const chosen = selectServices(whole, invocation.args, new FlagReader({ deps }));
-  const lost = changeTexts(lostInImages(request, chosen, live), "is no longer set, which changes");
-  printWarnings(invocation.terminal, lost);
+  printWarnings(invocation.terminal, lostInBuilds(request, chosen, live));
   showSourcesOfImages(invocation, stored);
   return { connection, whole, chosen, live, request };
+}
+
+/** A build changes no service, so a variable that has lost its value is only a warning here. */
+function lostInBuilds(request: StackRequest, { services }: Stack, live: readonly Service[]): readonly string[] {
+  const built = live.filter((one) => services.some((service) => service.build && nameOf(service) === nameOf(one)));
+  return missingInImages(request, built.flatMap(variablesOf)).flatMap(({ name, settings }) => {
+    const users = built.filter((one) => variablesOf(one).includes(name) && settings?.get(nameOf(one))?.includes(BUILD));
+    const builds = shortList(users.map((one) => `the build of service ${nameOf(one)}`));
+    return users.length > 0 ? `the variable ${name} is no longer set, which changes ${builds}` : [];
+  });
 }

@@ -2,15 +2,17 @@
  * Implements `tsctl up --images-only`, which gives the services, as they run, the images of the files. It needs no
  * secret and no mounted file of the project, and only the rights of a limited certificate.
  */
+
 import { isScaledToZero, isStoppedByUser } from "../../model/stacks/user-stop.js";
 import { listServices } from "../../operations/objects.js";
 import { Refusal } from "../../rollout/checks/refusal.js";
+import { readLiveObjects } from "../../rollout/plan/live-stack.js";
 import { STACK_LABEL } from "../../rollout/stack.js";
 import { loadImages } from "../../stacks/compose/images-only.js";
 import { shortList } from "../../stacks/compose/warnings.js";
-import { lostInImages } from "../../stacks/deploy/image-variables.js";
 import { withNewImages } from "../../stacks/deploy/images-only.js";
 import { checkMeaning } from "../../stacks/deploy/preconditions.js";
+import { checkCheckout } from "../checkout/check.js";
 import { FlagReader } from "../flag-reader.js";
 import { printWarnings } from "../render/warnings.js";
 import { type DeploymentCommand, deployLoaded } from "../stack/deploy.js";
@@ -26,7 +28,6 @@ import { planRelease } from "./release.js";
 import { selectServices } from "./selection.js";
 import { showSourcesOfImages, withStoredVariables } from "./stored-variables.js";
 import { withUnapplied } from "./unapplied.js";
-import { lostTexts } from "./variables.js";
 
 /** The flags of `up` that are about other things than images. */
 const OTHER_FLAGS = [
@@ -59,9 +60,10 @@ export async function upImagesOnly(run: DeploymentCommand, project: ComposeProje
     ]);
   const sources = await withPullOrBuild(invocation, connection, named, services);
   const { stack, edits } = await withPulls(invocation, connection, sources.stack, services, undefined);
-  const lost = flags.isSet("--accept-defaults") ? [] : lostTexts(lostInImages(request, stack, services));
-  const obstacles = [...(stack.obstacles ?? []), ...lost];
-  if (obstacles.length > 0) throw new Refusal(obstacles);
+  if (stack.obstacles?.length) throw new Refusal(stack.obstacles);
+  const live = await readLiveObjects(connection, stack);
+  const recorded = basis.record.checkout;
+  const checkout = await checkCheckout(given, connection, { verb: "up", content: { request }, recorded, stack, live });
   // Only the stored variables of images were read, and they must not pass for the whole of an absent `.env`.
   const noted = await withUnapplied(run, connection, { ...request, storedVariables: undefined }, stack, services);
   sources.show();
@@ -70,6 +72,7 @@ export async function upImagesOnly(run: DeploymentCommand, project: ComposeProje
   const release = await planRelease(noted, connection, stack);
   return deployLoaded(release.command, connection, stack, {
     basis,
+    checkout,
     edits: [edits],
     adjust: release.adjust,
     builds: stack.services.some(({ build }) => build),

@@ -98,7 +98,7 @@ class OneOffRun {
     { given, invocation, settings, source, earlierBuilds }: DeploymentCommand,
     connection: Connection,
     stack: LoadedStack,
-    { builds, beforeChanges, basis, edits = [] }: DeploymentStages,
+    { builds, beforeChanges, basis, checkout, edits = [] }: DeploymentStages,
   ): Promise<number> => {
     const { key } = this;
     const built = builds
@@ -115,9 +115,10 @@ class OneOffRun {
       await basis.check();
       const { plan, live } = await planStack(invocation, connection, stack, built);
       const written = { ...plan, services: plan.services.filter(({ wanted }) => wanted.name !== key) };
+      await checkout.confirm(live);
       if (!display.hasBegun) await beforeChanges?.(written);
       // The task mounts its paths also if no deployment is submitted.
-      await basis.storeNow(() => basis.planWith(edits).record!.begun!);
+      await basis.storeNow(() => basis.planWith([checkout.edits, ...edits]).record!.begun!);
       display.hasBegun = true;
       const used = plan.services.flatMap(({ wanted }) => payloadsOf(wanted));
       // A new version of a secret that only a route names would take effect at once.

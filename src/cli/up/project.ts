@@ -1,7 +1,9 @@
 /** Finds a project's files, variables and name as `docker compose` does. Other commands use it, so it loads no service. */
+
 import { realpathSync } from "node:fs";
 import { basename, dirname, relative, resolve } from "node:path";
 import { attempt } from "../../async/attempt.js";
+import type { CheckoutRequest } from "../../stacks/checkout/former-files.js";
 import { Field } from "../../stacks/compose/field.js";
 import { ProjectReader, type ReadFile } from "../../stacks/compose/project.js";
 import { readVariables, type StackRequest } from "../../stacks/compose/request.js";
@@ -24,11 +26,9 @@ export interface ProjectSearch {
 }
 
 /** It can be given to `loadStack`. */
-export interface ComposeProject extends StackRequest {
-  readonly name: string;
+export interface ComposeProject extends CheckoutRequest {
   /** The name that Compose gives it instead, because its folder was entered through a link. */
   readonly linkName?: string;
-  readonly projectDirectory: string;
   readonly profiles: readonly string[];
   readonly warnings: readonly string[];
 }
@@ -65,6 +65,7 @@ export function findProject(search: ProjectSearch): ComposeProject | undefined {
     name,
     ...(linkName && linkName !== name && { linkName }),
     files,
+    defaultOverride: choices[1]?.[0],
     projectDirectory,
     envFile,
     profiles: search.profiles ?? split(variables.get("COMPOSE_PROFILES"), ",") ?? [],

@@ -8,10 +8,10 @@ import { ClientError } from "../../operations/failure.js";
 import { listConfigs, listNetworks } from "../../operations/objects.js";
 import { nameOf } from "../../rollout/plan/live-stack.js";
 import { STACK_LABEL, type Stack } from "../../rollout/stack.js";
+import { variablesOf } from "../../stacks/checkout/observe-variables.js";
 import type { StackRequest } from "../../stacks/compose/request.js";
 import { readPartially } from "../../stacks/deploy/partial-checkout.js";
 import { type RunningObjects, unappliedSettings } from "../../stacks/deploy/unapplied-settings.js";
-import { variablesOf } from "../../stacks/project/variable-names.js";
 import { printWarnings } from "../render/warnings.js";
 import type { DeploymentCommand } from "../stack/deploy.js";
 

@@ -9,6 +9,8 @@ import { STACK_LABEL, type Stack } from "../../rollout/stack.js";
 import { shortList } from "../../stacks/compose/warnings.js";
 import { checkMeaning } from "../../stacks/deploy/preconditions.js";
 import { skippedStepsWarnings } from "../../stacks/project/defaults/shared-code.js";
+import { showChangedValues } from "../checkout/changed-values.js";
+import { checkCheckout } from "../checkout/check.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
 import { CommandError, ExitCode } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
@@ -23,13 +25,12 @@ import type { LoadedStack } from "../stack/load.js";
 import { PlanBasis, withCurrentBasis } from "../stack/plan-basis.js";
 import { showAbsentSecrets, withAbsentSecrets } from "./absent-secrets.js";
 import { withAttachableNetworks } from "./attachable.js";
-import { deployedVariables, lostWithDotenv, namesOfDotenv } from "./deployed-variables.js";
 import { dryRun } from "./dry-run.js";
 import { addFolderFlags, withProjectFolder } from "./folder.js";
-import { refuseForgottenFiles } from "./forgotten-files.js";
 import { HostServices } from "./host-services.js";
 import { refuseReplacement, replacedBy } from "./image-volumes.js";
 import { upImagesOnly } from "./images-only.js";
+import { deployedVariables, loadProject } from "./load-project.js";
 import { withMissingFiles } from "./missing-files.js";
 import { keepExisting, refuseBesideKept } from "./no-recreate.js";
 import { refuseObstacles } from "./obstacles.js";
@@ -40,7 +41,6 @@ import { addServicesFlags, readProject } from "./project-flags.js";
 import { withPullOrBuild } from "./pull-or-build.js";
 import { readPull, withPulls } from "./pull-policy.js";
 import { planRelease } from "./release.js";
-import { ValueGuard } from "./replaced-values.js";
 import { withReplicaVolumes } from "./replica-volumes.js";
 import { withScales } from "./scale.js";
 import { selectForUp, withProfilesOf, withScaledToZero } from "./selection.js";
@@ -54,7 +54,6 @@ import {
   withTakeoverObstacles,
 } from "./takeover.js";
 import { aroundTakeover, withTakeoverSettings } from "./takeover-run.js";
-import { loadProject } from "./variables.js";
 
 /** The two stages that `tsctl run` replaces. */
 interface RunStages {
@@ -84,7 +83,7 @@ async function upOnce(
   const { invocation } = run;
   const stored = await withStoredVariables(given, { ...local, readsBuilds: !flags.has("--no-build") }, true);
   const { project } = stored;
-  const { loaded, usedNames, lostVariables, variableEdits } = loadProject(project, namesOfDotenv(stored));
+  const { loaded, usedNames, content } = loadProject(stored);
   const connection = await invocation.connect();
   const basis = await PlanBasis.read(connection, loaded.name, stored.version);
   const stackServices = await listServices(connection, { labels: { [STACK_LABEL]: loaded.name } });
@@ -121,28 +120,26 @@ async function upOnce(
   const sources = await withPullOrBuild(invocation, connection, kept.others, live.services, takeover);
   const pulls = await withPulls(invocation, connection, sources.stack, live.services, takeover.plan?.nodeId);
   const chosen = await withMissingFiles(invocation, connection, pulls.stack, live);
-  const files = await refuseForgottenFiles(given, connection, project, {
+  const checkout = await checkCheckout(given, connection, {
+    verb: own ? "run" : "up",
+    oneOff: own && given.args[0],
+    content,
+    recorded: basis.record.checkout,
     stack: chosen,
     live,
-    verb: own ? "run" : "up",
   });
-  const lost = flags.isSet("--accept-defaults") ? [] : await lostVariables(connection, chosen, live);
-  const unstored = flags.isSet("--accept-defaults") ? [] : await lostWithDotenv(connection, stored, chosen, live);
   const unread = [live];
   const pins = [...folder.pins, ...takeoverPins(takeover, chosen)];
   const stack: LoadedStack = {
     ...kept.addTo(chosen),
     // A takeover shows them before it asks.
     ...(takeover.plan && { warnings: [] }),
-    obstacles: [...(chosen.obstacles ?? []), ...lost, ...unstored],
     pins: { nodeIds: Object.fromEntries(pins.map(({ name, nodeId }) => [name, nodeId])) },
     takeLive: () => unread.pop(),
     afterImages: volumes.afterImages,
   };
   const plan = await refuseObstacles(invocation, connection, stack, live);
   kept.check(plan);
-  const guard = new ValueGuard(given, connection, project, { loaded, stack, oneOff: own && given.args[0] });
-  await guard.check();
   folder.show(volumes.lines);
   sources.show();
   showOtherSources(given, stored, usedNames);
@@ -155,18 +152,17 @@ async function upOnce(
     stack,
     own !== undefined || takeover.plan !== undefined,
   );
-  if (flags.isSet("--dry-run")) guard.show(plan);
+  if (flags.isSet("--dry-run")) showChangedValues(given, checkout.values, plan);
   if (flags.isSet("--dry-run")) await hosts.show(stack);
   if (flags.isSet("--dry-run")) return dryRun(release.command, connection, stack, overlaps.show);
   warnOfOrphans(invocation, plan);
   const isFull = !own && given.args.length === 0 && !flags.has("--no-recreate");
   const status = await (own?.deploy ?? deployLoaded)(release.command, connection, stack, {
     basis,
+    // A takeover that fails leaves nothing of its files behind.
+    checkout: takeover.plan ? { ...checkout, edits: { afterSuccess: checkout.edits.afterSuccess } } : checkout,
     edits: [
       folder.edits,
-      variableEdits(live, flags.isSet("--accept-defaults") && given.args.length === 0),
-      // A takeover that fails leaves nothing of its files behind.
-      takeover.plan ? { afterSuccess: files.afterSuccess } : files,
       // `run` does not deploy its service, so what was pulled for that is left for the next `up`.
       own ? {} : pulls.edits,
     ],
@@ -175,13 +171,11 @@ async function upOnce(
     // Only after the builds is it known which tasks are replaced.
     async beforeChanges(planned) {
       if (!flags.isSet("--drop-image-volumes")) await refuseReplacement(connection, stack.name, replacedBy(planned));
-      await guard.announce();
-      guard.show(planned);
+      showChangedValues(given, checkout.values, planned);
       overlaps.show(planned);
       if (!own) printWarnings(given.terminal, skippedStepsWarnings(planned, whole.services, stackServices));
       await folder.prepareNodes();
     },
-    afterNewPlan: () => guard.announce(),
     adjust: release.adjust,
     aroundRollout: aroundTakeover(invocation, connection, takeover, stack),
   });
@@ -238,11 +232,6 @@ export const UP_COMMAND: CommandDefinition = {
       .option(
         "--drop-image-volumes",
         "Replace tasks even if that deletes their files in an image's VOLUME that has no volume mounted",
-      )
-      .option("--accept-defaults", "Deploy even if a variable or a Compose file that the last up used is missing now")
-      .option(
-        "--allow-replaced-values",
-        "Deploy your older values of secrets and variables, even if another checkout has deployed newer ones",
       );
     addFolderFlags(command);
     moveFlags(command, COMPOSE_HEADING, "--detach", "--wait");

@@ -4,11 +4,11 @@
  */
 import { getOrAdd } from "../../async/get-or-add.js";
 import type { Stack } from "../../rollout/stack.js";
+import { RARE_VALUE, TRIAL_VALUES } from "../checkout/variable-trials.js";
 import { loadStack } from "../compose/load.js";
 import { StackFileError } from "../compose/node.js";
 import { readStackFiles, type StackRequest } from "../compose/request.js";
 import { ComposeWarnings } from "../compose/warnings.js";
-import { RARE_VALUE, TRIAL_VALUES } from "./unset-variables.js";
 
 export type Readings = readonly [Stack, Stack];
 

@@ -21,8 +21,8 @@ import { nameOf } from "../../rollout/plan/live-stack.js";
 import { asOneShot } from "../../rollout/plan/one-shots.js";
 import { differingFields, type ObjectNaming, type SpecFields } from "../../rollout/plan/service-fields.js";
 import type { Stack, StackService } from "../../rollout/stack.js";
+import { writtenFields } from "../checkout/settings.js";
 import type { Readings } from "./partial-checkout.js";
-import { writtenFields } from "./unset-variables.js";
 
 /** What the client's certificate can see of the cluster. */
 export interface RunningObjects {

@@ -110,12 +110,18 @@ function* walk(path: string, enters: (folder: string) => boolean): Generator<Che
   }
 }
 
-function askGit(folder: string, env: Environment): ReturnType<Checkout["tracked"]> {
+/** @returns undefined if the command fails, or git is not installed */
+export function runGit(folder: string, env: Environment, args: readonly string[], input?: string): Buffer | undefined {
   // In a hook of git, these would make each folder the top of the work tree.
   const { GIT_DIR: _, GIT_INDEX_FILE: __, ...own } = env;
-  const args = ["-C", folder, "-c", "core.fsmonitor=false", "ls-files", "-z", "--recurse-submodules"];
-  const { status, stdout } = spawnSync("git", args, { env: own, ...GIT_LIMITS });
-  if (status !== 0) return undefined;
+  const words = ["-C", folder, "-c", "core.fsmonitor=false", ...args];
+  const { status, stdout } = spawnSync("git", words, { env: own, input, ...GIT_LIMITS });
+  return status === 0 ? stdout : undefined;
+}
+
+function askGit(folder: string, env: Environment): ReturnType<Checkout["tracked"]> {
+  const stdout = runGit(folder, env, ["ls-files", "-z", "--recurse-submodules"]);
+  if (stdout === undefined) return undefined;
   const paths = new Set(
     stdout
       .toString("latin1")

@@ -1,6 +1,7 @@
 /** Brings a stack's record up to date before its services are removed. */
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { DeployedCheckout } from "../../api/generated/tswarm/v1/checkout.js";
 import type { RecordedPath } from "../../api/generated/tswarm/v1/stack_records.js";
 import { hasComposeMeaning } from "../../model/stacks/compose-meaning.js";
 import { volumeName } from "../../model/stacks/project-volumes.js";
@@ -9,7 +10,7 @@ import { withDeployedVolumes, withEachPath } from "../../model/stacks/stack-reco
 import type { Connection } from "../../operations/connection.js";
 import { changeStackRecord, findRecordConfig } from "../../operations/stack-record.js";
 import { listPins } from "../../operations/volumes/pins.js";
-import { withVariableNames } from "./variable-names.js";
+import { knownVariables } from "../checkout/observe-variables.js";
 
 /** @throws ClientError */
 export async function beforeRemoval(
@@ -32,7 +33,9 @@ export async function beforeRemoval(
   const used = pins.flatMap(({ name, hasData }) => (hasData ? name : []));
   const markedAsUsed = (path: RecordedPath): RecordedPath =>
     used.includes(volumeName(stack, path.name)) ? { ...path, isUnused: undefined } : path;
-  await changeStackRecord(connection, stack, (record) =>
-    withEachPath(withDeployedVolumes(withVariableNames(record, deployed), deployed), markedAsUsed),
-  );
+  await changeStackRecord(connection, stack, (record) => {
+    const variableNames = knownVariables(record.checkout, deployed);
+    const checkout = DeployedCheckout.fromPartial({ ...record.checkout, variableNames });
+    return withEachPath(withDeployedVolumes({ ...record, checkout }, deployed), markedAsUsed);
+  });
 }

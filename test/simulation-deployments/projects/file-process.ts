@@ -61,8 +61,9 @@ export function enterFileProcess(
   more: object = {},
 ): () => void {
   const spawnSync = (program: string, args: readonly string[]): object => {
-    if (program !== "git" || !args.includes("ls-files")) throw new Error(`${program} ${args.join(" ")} is started`);
-    const paths = tracked(args[1]!);
+    if (program !== "git") throw new Error(`${program} ${args.join(" ")} is started`);
+    // The repository has no commit.
+    const paths = args.includes("ls-files") ? tracked(args[1]!) : undefined;
     return { status: paths ? 0 : 128, stdout: paths?.join("\0") };
   };
   const changes: readonly (readonly [object, object])[] = [

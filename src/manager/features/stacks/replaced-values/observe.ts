@@ -15,7 +15,7 @@ import type { Transaction } from "../../../../store/transaction.js";
 import { serviceName } from "../../../calls/names.js";
 import { rollbackNote } from "../../../events/service-events.js";
 import { activeDeployment } from "../deployments/records.js";
-import { changeHistory } from "./records.js";
+import { changeHistory, historyOf } from "./records.js";
 import { type RunningValues, type ValueChange, withChange } from "./value-history.js";
 
 export function runningValues(read: StoreReader, project: string): RunningValues {
@@ -30,6 +30,7 @@ export function recordValues(changes: readonly StoreEvent[], tx: Transaction, au
       const { action, object, previous } = change;
       const project = projectOf(object);
       if (project === undefined || (action === "update" && previous?.spec === object.spec)) continue;
+      if (!isFollowed(tx, project, object)) continue;
       const [before, after] = action === "remove" ? [object, undefined] : [previous, object];
       const reason = reasonOf(tx, project, Boolean(before && after && rollbackNote(before, after)), author);
       record(project, { before: valuesOf(tx, before), after: valuesOf(tx, after), reason });
@@ -39,7 +40,8 @@ export function recordValues(changes: readonly StoreEvent[], tx: Transaction, au
       const project = stackOf(secret);
       if (project === undefined) continue;
       const user = servicesOf(tx, project).find(({ spec }) => routeSecrets(project, spec!).includes(nameOf(secret)));
-      if (user) record(project, { before: valuesOf(tx, user, secret.id), after: valuesOf(tx, user), reason: "update" });
+      if (user && isFollowed(tx, project, user))
+        record(project, { before: valuesOf(tx, user, secret.id), after: valuesOf(tx, user), reason: "update" });
     }
   }
 }
@@ -55,10 +57,15 @@ function reasonOf(
   return isRollback || deployment?.restores ? "rollback" : "update";
 }
 
-/** @returns undefined for a service that is not of `tsctl up` */
+/** @returns undefined for a service that is of no stack */
 function projectOf(service: Service): string | undefined {
   const labels = service.spec?.annotations?.labels;
-  return hasComposeMeaning(labels) && labels![PRE_START_OF_LABEL] === undefined ? stackOf(service) : undefined;
+  return labels?.[PRE_START_OF_LABEL] === undefined ? stackOf(service) : undefined;
+}
+
+/** A stack that only other clients deploy has no history, since nobody would ask for it. */
+function isFollowed(read: StoreReader, project: string, service: Service): boolean {
+  return hasComposeMeaning(service.spec?.annotations?.labels) || historyOf(read, project).announcements > 0;
 }
 
 function servicesOf(read: StoreReader, project: string): readonly Service[] {

@@ -17,10 +17,9 @@ import { Payloads } from "../compose/payloads.js";
 import { absolutePath, namedPath } from "../compose/project.js";
 import { readStackFiles, type StackFiles, type StackRequest } from "../compose/request.js";
 import { ComposeWarnings } from "../compose/warnings.js";
+import { loadWith } from "../deploy/variable-uses.js";
 import type { Checkout } from "../project/checkout.js";
-import { variablesOf } from "../project/variable-names.js";
-import { RARE_VALUE } from "./unset-variables.js";
-import { loadWith } from "./variable-uses.js";
+import { RARE_VALUE } from "./variable-trials.js";
 
 /** A variable or a secret, and the absolute path of the file that has its value. */
 export interface ValueSource {
@@ -49,14 +48,14 @@ export class ValueSources {
   #paths: ReadonlyMap<string, string> | undefined;
   #values: readonly ProjectValue[] | undefined;
 
-  /** @param loaded the stack as the files of the request have it */
-  constructor(request: StackRequest, loaded: Stack, checkout: Checkout) {
+  /** @param loaded the stack as the files of the request have it @param used the variables that they use */
+  constructor(request: StackRequest, loaded: Stack, used: Iterable<string>, checkout: Checkout) {
     this.#request = request;
     this.#loaded = loaded;
     this.#checkout = checkout;
     this.#files = readStackFiles(request, this.#notes);
     const ofSecrets = this.#entries("secrets").flatMap(([, secret]) => textOf(secret, "environment") ?? []);
-    this.variables = [...new Set([...loaded.services.flatMap(variablesOf), ...ofSecrets])].flatMap((name) => {
+    this.variables = [...new Set([...used, ...ofSecrets])].flatMap((name) => {
       const value = this.#files.variables.get(name);
       return value === undefined ? [] : { kind: Kind.VARIABLE, name, service: "", digest: shortDigest(value) };
     });
