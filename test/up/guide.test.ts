@@ -60,7 +60,7 @@ async function followGuide(t: ExecutionContext, cluster: Cluster): Promise<void>
         if (text.startsWith("curl")) await untilHealthy();
         let output = await shell(text);
         // On a busy machine Miniflux may listen only after its deployment has ended.
-        if (text === "tsctl up" && !output.includes("answers at"))
+        if (/^tsctl up( --accept-checkout)?$/.test(text) && !output.includes("answers at"))
           output += await untilHealthy().then(() => shell(text));
         t.deepEqual(missingWords(shown, output), [], `${text}\n${output}`);
       }

@@ -28,7 +28,8 @@ export const STACKS: Walkthrough = {
     {
       at: "depends_on",
       file: "order.yaml",
-      after: "tsctl stack deploy --verify 1s -c compose.yaml -c order.yaml blog",
+      after: `tsctl stack config -c compose.yaml -c order.yaml >merged.yaml; mv merged.yaml compose.yaml
+        tsctl stack deploy --verify 1s -c compose.yaml blog`,
     },
     {
       at: "labels:",
