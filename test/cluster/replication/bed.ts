@@ -83,7 +83,7 @@ export class Bed {
     const services = servicesOf(database).map((name) => [name.replace(`${database.name}_`, ""), { volumes }]);
     writeFileSync(join(folder, "mounts.yaml"), JSON.stringify({ services: Object.fromEntries(services) }));
     const files = ["-c", database.file ?? "compose.yaml", ...(database.hasThinImage ? ["-c", "mounts.yaml"] : [])];
-    const deploy = ["stack", "deploy", "--strict", "--build", ...files, database.name];
+    const deploy = ["stack", "deploy", "--strict", "--build", "--verify=1s", ...files, database.name];
     await run(process.execPath, [TSCTL, "-s", cluster.socket, ...deploy], { env, cwd: folder });
     await this.#untilUp();
     if (database.prepare) await this.ask("exec", database.groups[0]![0]!, "--", ...database.prepare);
