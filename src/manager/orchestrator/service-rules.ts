@@ -34,6 +34,7 @@ export class ServiceRules implements SlotRules, ProgressRules {
   readonly #networkOf: (id: string) => Network | undefined;
   readonly #planFacts: ((service: Service) => PlanFacts | undefined) | undefined;
   #avoidsDocker: boolean | undefined;
+  #crashTolerance: CrashTolerance | undefined;
 
   /**
    * Derives the rules from a service.
@@ -95,7 +96,8 @@ export class ServiceRules implements SlotRules, ProgressRules {
 
   crashTolerance(): CrashTolerance {
     const isUpdating = this.service.updateStatus?.state === UpdateState.UPDATING;
-    return crashTolerance(this.service, isUpdating ? this.#planFacts?.(this.service) : undefined);
+    this.#crashTolerance ??= crashTolerance(this.service, isUpdating ? this.#planFacts?.(this.service) : undefined);
+    return this.#crashTolerance;
   }
 
   meaningOfEnd(slot: Slot, task: Task): ReturnType<typeof meaningOfEnd> {

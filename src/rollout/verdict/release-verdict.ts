@@ -17,7 +17,7 @@ import type { StackView } from "../progress/stack-view.js";
 import { RolloutError, type RolloutPlan, type RolloutRound, type RolloutStep } from "../steps.js";
 import { excusesOf } from "./excuses.js";
 import { type Judged, type RoundFacts, rolloutError, storedVerdicts, withWait } from "./judged.js";
-import { planFacts, startsTasks } from "./restarts.js";
+import { planFacts, plannedService, startsTasks } from "./restarts.js";
 import { answersByRoute, baselineNow, type FreshAnswers, lostPageWarnings, tasksToAsk } from "./route-answers.js";
 
 /** A site that hangs must not delay its repair. The stored result of its check counts then. */
@@ -198,7 +198,7 @@ export class ReleaseVerdict {
   #routeFacts(view: ServiceView, written: ReadonlySet<string>): RouteFacts | undefined {
     const answers = answersByRoute(view, this.#fresh);
     if (answers.length === 0) return undefined;
-    const planned = this.#plan.services.find(({ name }) => name === serviceName(view.service));
+    const planned = plannedService(this.#plan, view.service);
     // A service that was written although the plan has no change for it has got another attempt.
     const startsAnew = planned !== undefined && (!planned.spec || startsTasks(planned));
     const hasNewTasks = written.has(view.service.id) && startsAnew;

@@ -39,16 +39,24 @@ function differsInTasks({ before, spec, runsOnce }: PlannedService): boolean {
 
 /** @param isWritten whether the deployment has written the service */
 export function planFacts(plan: RolloutPlan, service: Service, isWritten: boolean): PlanFacts {
-  const { byName, writers } = getOrAdd(INDEXES, plan, () => ({
-    byName: new Map(plan.services.map((one) => [one.name, one])),
-    writers: plan.services.filter((one) => writesToVolume(one.spec) && startsTasks(one)),
-  }));
-  const planned = byName.get(serviceName(service));
+  const { writers } = indexOf(plan);
+  const planned = plannedService(plan, service);
   const isJudged = isWritten && !plan.isUndo && !plan.detach && !plan.origin?.restores;
   return {
     isUpdate: isJudged && planned !== undefined && replacesVersion(planned) && !isJob(service.spec),
     restartsDatabase: writers.some((one) => one !== planned && hasOtherVolume(one.spec, service.spec)),
   };
+}
+
+export function plannedService(plan: RolloutPlan, service: Service): PlannedService | undefined {
+  return indexOf(plan).byName.get(serviceName(service));
+}
+
+function indexOf(plan: RolloutPlan): PlanIndex {
+  return getOrAdd(INDEXES, plan, () => ({
+    byName: new Map(plan.services.map((one) => [one.name, one])),
+    writers: plan.services.filter((one) => writesToVolume(one.spec) && startsTasks(one)),
+  }));
 }
 
 /** A service that is written although the plan has no change for it gets another attempt. */

@@ -40,6 +40,17 @@ scenario("a service's own volume buys it no second crash", async (t, shop) => {
   t.like(await shop.up(WITH_VOLUME), { status: 1, runs: { web: "v1" }, started: "web v2, web v1" });
 });
 
+scenario("a crash after the monitor time ends an update that is still under way", async (t, shop) => {
+  const web = routed({ ...BUILT, deploy: { replicas: 2, update_config: { delay: "30s" } } });
+  await shop.given({ services: { web } });
+  shop.build("v2", crashing(10 * SECOND));
+  const up = await shop.up({ services: { web }, "x-tswarm-rollback": false });
+  t.is(up.status, 1);
+  t.regex(up.output, /update of service shop_web failed and is paused/);
+  await shop.site.sleep(60 * SECOND);
+  t.is(shop.lives("web v1").filter(({ wasStopped }) => wasStopped).length, 1);
+});
+
 scenario("a new leader gives a wrong answer no new time, and why names the deadline", async (t, shop) => {
   await shop.given(ONE_REPLICA);
   shop.build("v2", answering(500));
