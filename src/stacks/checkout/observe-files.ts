@@ -1,5 +1,5 @@
 /** Observes how the Compose files of a command differ from the deployed ones, and which settings depend on that. */
-import { dirname, isAbsolute, resolve } from "node:path";
+import { basename, dirname, isAbsolute, resolve } from "node:path";
 import type { DeployedCheckout, DeployedFile } from "../../api/generated/tswarm/v1/checkout.js";
 import { attempt } from "../../async/attempt.js";
 import { getOrAdd } from "../../async/get-or-add.js";
@@ -68,7 +68,9 @@ export function observeFiles(
   for (const [name, { path, isTracked, settings }] of former.absent) {
     // A script may write a file outside of the project under a new name each time, as with mktemp.
     const isWrittenAnew = isAbsolute(path) && added.some((file) => dirname(file) === dirname(path));
-    if (isWrittenAnew || (isTracked && isDeletedByCommit(projectDirectory, request.env, path))) continue;
+    // The first file has another path if --project-directory names another folder.
+    const isMoved = path === deployed.files[0]!.path && basename(path) === basename(request.files[0]!);
+    if (isWrittenAnew || isMoved || (isTracked && isDeletedByCommit(projectDirectory, request.env, path))) continue;
     const recorded = settings && new Map(settings.services.map((one) => [one.name, one.fields]));
     findings.push({ kind: "absent-file", names: [name], files: [], settings: recorded });
   }
