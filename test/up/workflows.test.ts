@@ -4,7 +4,7 @@
  */
 import { execFileSync, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, readFileSync } from "node:fs";
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import test, { type ExecutionContext } from "ava";
@@ -123,4 +123,28 @@ slowTest("the pipeline for GitLab deploys a push", async (t) => {
   for (const script of [...job.before_script!, ...job.script!])
     await run(script, { ...settings, CI_COMMIT_TITLE: title });
   await checkRelease(t, "v3", title.slice(0, 100));
+});
+
+slowTest("a password that is rotated and deployed during a build stays, and the build is not repeated", async (t) => {
+  await bed.succeed("tsctl env import");
+  await commit("v4", "Build slowly");
+  rmSync(join(bed.project, ".env"));
+  const [programs, log] = [join(bed.temporary, "programs"), join(bed.temporary, "builds")];
+  const tsctl = `${process.execPath} ${join(BUILD, "src/cli/main.js")} -s ${bed.cluster.socket}`;
+  const docker = `#!/bin/sh -e
+PATH='${bed.env.PATH}'
+if [ "$1" = build ] && [ "$2" != --help ]; then
+  echo build >>${log}
+  ${tsctl} env set PASSWORD=rotated
+  ${tsctl} up --no-build --verify 0s
+fi
+exec docker "$@"
+`;
+  mkdirSync(programs);
+  writeFileSync(join(programs, "docker"), docker, { mode: 0o755 });
+  bed.env = { ...bed.env, PATH: `${programs}:${bed.env.PATH}` };
+  t.regex((await bed.succeed("tsctl up --verify 0s")).stderr, /stored variables of shop have changed meanwhile/);
+  t.is(readFileSync(log, "utf8"), "build\n");
+  t.is((await bed.succeed("tsctl exec shop_web cat /version")).stdout, "v4");
+  t.regex((await bed.succeed("tsctl exec shop_web cat /proc/1/environ")).stdout, /PASSWORD=rotated/);
 });
