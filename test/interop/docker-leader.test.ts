@@ -21,6 +21,8 @@ const IMAGE = "talker:1";
 /** Five of them make a snapshot that is larger than one of gRPC's messages. */
 const CONFIG_BYTES = 900_000;
 const CONFIGS = ["c1", "c2", "c3", "c4", "c5"];
+/** The config with the record of the stack, which is deployed only while Docker leads. */
+const RECORD = "shop.project-paths";
 const STACK = `
 services:
   app:
@@ -110,12 +112,13 @@ async function createPinned({ cluster, mixed }: Scene, service: string, volume: 
 
 /** Describes what Docker does not understand, and the task that must outlive both changes of the leader. */
 async function ownObjects({ cluster, mixed }: Scene, host: string): Promise<OwnObjects> {
+  const configs = (await mixed.run(host, "config", "ls", "--format", "{{.ID}} {{.Name}}")).split("\n");
   return {
     pins: await pinsOf(cluster, host),
     certificates: await mixed.run(host, "cluster", "client-certificate", "--quiet"),
     service: JSON.parse(await mixed.run(host, "service", "inspect", "db", "--format", "{{json .Spec}}")) as object,
     tasks: await mixed.run(host, "service", "ps", "db", "--quiet"),
-    configs: await mixed.run(host, "config", "ls", "--quiet"),
+    configs: configs.filter((line) => !line.endsWith(RECORD)),
   };
 }
 
@@ -159,6 +162,7 @@ async function deployStack({ t, cluster, mixed }: Scene): Promise<void> {
     return mixed.run("t1", "service", "ps", "shop_app", "--quiet");
   };
   t.is(await deploy(), await deploy(), "an unchanged stack keeps its task");
+  t.regex(await mixed.run("t1", "config", "inspect", RECORD), /stack\.yaml/, "tsctl has written the record itself");
 }
 
 async function refuseFeatures({ t, cluster }: Scene): Promise<void> {
