@@ -1,8 +1,10 @@
 /** Tests a good and a crashing `tsctl up` of one replica under load. test/https has the long series. */
 import test from "ava";
+import { postgresImage } from "../https/application/images.js";
 import { KeepAliveLoad } from "../https/keep-alive-load.js";
 import { nodeImage, nodeSite } from "../https/projects/node-site.js";
 import { Project, prepare } from "../https/projects/project.js";
+import { wholeShop } from "../https/projects/whole-shop.js";
 import { useHttpsBed } from "../https/use-bed.js";
 import { running } from "./with-cluster.js";
 
@@ -10,8 +12,9 @@ const REQUESTS_PER_SECOND = 20;
 
 const bed = useHttpsBed(test, "pj", { hosts: ["host1"], engines: {} });
 
-test("up without flags loses no request, and undoes a release that crashes", async (t) => {
-  await prepare(bed(), nodeImage());
+test.serial.before(() => prepare(bed(), nodeImage(), postgresImage("postgres:15")));
+
+test.serial("up without flags loses no request, and undoes a release that crashes", async (t) => {
   const shop = new Project(bed(), "shop");
   await shop.begin(nodeSite(shop, 1), "--verify", "0s");
   const load = new KeepAliveLoad(bed(), shop.host, REQUESTS_PER_SECOND);
@@ -41,3 +44,24 @@ test("up without flags loses no request, and undoes a release that crashes", asy
   const { failures, versions } = await load.stop();
   t.deepEqual({ failures, versions }, { failures: [], versions: ["1", "2"] });
 });
+
+test.serial(
+  "an up that changes nothing prints at most ten lines, and a build that works shows its output",
+  async (t) => {
+    const store = new Project(bed(), "store");
+    await bed().point(store.host);
+    const first = await store.up(wholeShop(store), "--verify", "0s");
+    t.is(first.status, 0, first.output);
+    t.regex(first.output, /^dependencies are installed$/m);
+    await bed().untilServed(store.host);
+
+    const again = await store.tsctl("up");
+    const [, ...lines] = again.output.trimEnd().split("\n");
+    t.is(again.status, 0, again.output);
+    t.regex(again.output, /^nothing to change/m);
+    t.true(lines.length <= 10, again.output);
+
+    const failed = await store.up({ Dockerfile: "FROM node:1\nCOPY absent.js .\n" });
+    t.regex(failed.output, /COPY absent\.js.*tsctl: the build of web failed/s);
+  },
+);

@@ -66,7 +66,7 @@ slowTest("a stack is built and runs on nodes that have no image and no registry"
 slowTest("unchanged sources replace no task, with --build or without", async (t) => {
   const before = taskIds("shop_web", "shop_worker");
   const again = await bed.succeed(`${DEPLOY} --build`);
-  t.regex(again.stderr, /nothing to send[\s\S]*nothing to change/);
+  t.regex(again.stderr, /^building web, worker for \S+\nnothing to change/);
   t.notRegex(again.stderr, /exporting/);
   const plain = await bed.succeed(`${DEPLOY} --strict`);
   t.regex(

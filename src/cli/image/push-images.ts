@@ -22,6 +22,8 @@ export interface PushRequest {
   readonly names: readonly string[];
   /** The platform to take from an image that has several; by default one that the nodes have. */
   readonly platform?: string | undefined;
+  /** Whether to print no result for an image that the cluster has already. */
+  readonly tellsOnlyNews?: boolean | undefined;
 }
 
 /** How long a push waits for copies without --timeout. The cluster goes on making them afterwards. */
@@ -34,7 +36,7 @@ export async function pushImage(
   invocation: Invocation,
   connection: Connection,
   nodes: readonly Node[],
-  { source, names, platform }: PushRequest,
+  { source, names, platform, tellsOnlyNews }: PushRequest,
 ): Promise<Sent> {
   const { terminal, settings } = invocation;
   const display = new PushDisplay(invocation, source);
@@ -62,7 +64,8 @@ export async function pushImage(
     if (image.isLost) throw new CommandError(`image ${source}: ${image.problem}`);
     const layers = `${sent.sentLayers} of ${counted(description.parts.layers.length, "layer")}`;
     const what = sent.sentBytes === 0 ? "nothing to send" : `sent ${layers} (${formatRoughSize(sent.sentBytes)})`;
-    display.tell(`${what}; kept on ${counted(image.holderIds.length, "node")}`);
+    if (sent.sentBytes > 0 || !tellsOnlyNews)
+      display.tell(`${what}; kept on ${counted(image.holderIds.length, "node")}`);
     printWarnings(terminal, lackOfCopies(source, image));
     return { ...sent, image };
   } finally {

@@ -18,6 +18,7 @@ import { pushImage } from "../image/push-images.js";
 import type { Invocation } from "../invocation.js";
 import { printWarnings } from "../render/warnings.js";
 import type { Terminal } from "../terminal.js";
+import { BuildOutput } from "./build-output.js";
 import { type Builder, failedBuildAdvice, wrongPlatformAdvice } from "./cross-build.js";
 import { type LoadedStack, readLiveStack } from "./load.js";
 
@@ -59,7 +60,7 @@ export interface BuildOptions {
   readonly unwatched?: Terminal;
   /** Further arguments of each `docker build`. */
   readonly args?: readonly string[];
-  /** The value of Compose's --progress. */
+  /** The value of Compose's --progress. Without one, a build that finds all its steps in the cache prints nothing. */
   readonly progress?: string | undefined;
 }
 
@@ -68,7 +69,7 @@ export async function buildImages(
   invocation: Invocation,
   connection: Connection,
   stack: Stack,
-  { nodes, live, earlier, unwatched = invocation.terminal, args = [], progress = "auto" }: BuildOptions,
+  { nodes, live, earlier, unwatched = invocation.terminal, args = [], progress }: BuildOptions,
 ): Promise<ReadonlyMap<string, ClusterImage>> {
   const { terminal } = invocation;
   const { builds, warnings } = planBuilds(stack, nodes, live, readDockerfile);
@@ -82,20 +83,30 @@ export async function buildImages(
   const hasBuildx = help.includes("--load");
   const builder = { hasBuildx, buildkit: terminal.env.DOCKER_BUILDKIT };
   const more = [...args];
-  if (hasBuildx && progress !== "auto" && progress !== "quiet")
+  if (hasBuildx && progress && progress !== "auto" && progress !== "quiet")
     more.push(`--progress=${progress === "json" ? "rawjson" : progress}`);
   else if (progress === "tty" || progress === "json")
     printWarnings(terminal, [`--progress ${progress} has no effect without Docker's buildx plugin`]);
-  for (const build of builds) await runBuild(invocation, build, builder, more);
+  const isQuiet = invocation.flags.quiet === true;
+  const tellsOnlyNews = progress === undefined && !isQuiet;
+  if (tellsOnlyNews) terminal.writeError(headingOf(builds));
+  for (const build of builds) {
+    const heading = headingOf([build]);
+    const output = tellsOnlyNews ? new BuildOutput(terminal, builds.length > 1 ? heading : "") : undefined;
+    if (!isQuiet && !output) terminal.writeError(heading);
+    await runBuild(invocation, build, builder, more, output);
+  }
   const images = new Map<string, ClusterImage>();
   for (const build of builds) {
     const names = namesOf(build);
-    const { image } = await pushImage(invocation, connection, nodes, { source: build.tags[0]!, names }).catch(
-      (error: unknown) => {
-        if (!(error instanceof OtherPlatformError)) throw error;
-        throw new CommandError([error.fact, ...wrongPlatformAdvice(build.platform, builder)].join("; "));
-      },
-    );
+    const { image } = await pushImage(invocation, connection, nodes, {
+      source: build.tags[0]!,
+      names,
+      tellsOnlyNews,
+    }).catch((error: unknown) => {
+      if (!(error instanceof OtherPlatformError)) throw error;
+      throw new CommandError([error.fact, ...wrongPlatformAdvice(build.platform, builder)].join("; "));
+    });
     for (const name of names) images.set(name, image);
   }
   earlier?.set(key, images);
@@ -129,14 +140,20 @@ function checkContext({ services, build: { context } }: PlannedBuild): void {
   throw new UsageError(`service ${services[0]}: the build context ${context} is not a folder`);
 }
 
+function headingOf(builds: readonly PlannedBuild[]): string {
+  const platforms = [...new Set(builds.map(({ platform }) => platform))];
+  return `building ${builds.flatMap(({ services }) => services).join(", ")} for ${platforms.join(" and ")}\n`;
+}
+
+/** @param output without it, docker writes to the terminal itself */
 async function runBuild(
   { terminal, flags }: Invocation,
   { services, tags, localTags, platform, build }: PlannedBuild,
   builder: Builder,
   more: readonly string[],
+  output: BuildOutput | undefined,
 ): Promise<void> {
   const isQuiet = flags.quiet === true;
-  if (!isQuiet) terminal.writeError(`building ${services.join(", ")} for ${platform}\n`);
   const args = [
     "build",
     // Without --load, a builder in a container would leave the previous image under the tag.
@@ -151,13 +168,12 @@ async function runBuild(
   // Attestations have the time of the build, so they would give an unchanged image another id.
   const env = { ...terminal.env, ...build.env, BUILDX_NO_DEFAULT_ATTESTATIONS: "1" };
   try {
-    await runDocker(args, {
-      env,
-      input: build.dockerfile,
-      stderr: STANDARD_ERROR,
-      ...(!isQuiet && { stdout: STANDARD_ERROR }),
-    });
+    const direct = { stderr: STANDARD_ERROR, ...(!isQuiet && { stdout: STANDARD_ERROR }) };
+    const outputs = output ? { onOutput: (text: string) => output.add(text) } : direct;
+    await runDocker(args, { env, input: build.dockerfile, ...outputs });
+    output?.end();
   } catch (error) {
+    output?.show();
     if (!(error instanceof DockerError)) throw error;
     const own = await runDocker(["version", "--format={{.Server.Os}}/{{.Server.Arch}}"], { env }).catch(() => "");
     const failure = `the build of ${services.join(", ")} failed, see above; nothing was changed`;

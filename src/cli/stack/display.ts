@@ -120,6 +120,8 @@ export class StackDisplay {
 
   /** Prints the outcome of the command, below the last state of all services. */
   conclude(text: string): void {
+    // The states of services that nothing has touched are no news.
+    if (this.changes.length === 0) this.#screen?.draw([]);
     if (!this.#isQuiet) this.#print(text);
   }
 

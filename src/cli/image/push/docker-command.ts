@@ -11,6 +11,8 @@ export interface DockerOptions {
   /** The file descriptors that get its outputs. An output without one is collected. */
   readonly stdout?: number;
   readonly stderr?: number;
+  /** Gets each piece of the outputs that are collected. */
+  readonly onOutput?: (text: string) => void;
 }
 
 /** Reports that docker has run and failed. The message is its last line. */
@@ -19,13 +21,15 @@ export class DockerError extends ClientError {}
 const MAX_COLLECTED = 1 << 20;
 
 /** @returns the standard output @throws DockerError, and ClientError when docker cannot be run */
-export function runDocker(args: readonly string[], { env, input, stdout, stderr }: DockerOptions): Promise<string> {
+export function runDocker(args: readonly string[], options: DockerOptions): Promise<string> {
+  const { env, input, stdout, stderr, onOutput } = options;
   const child = spawn("docker", args, { env, stdio: ["pipe", stdout ?? "pipe", stderr ?? "pipe"] });
   const withdraw = atEnd(() => child.kill());
   const collected = { stdout: "", stderr: "" };
   for (const name of ["stdout", "stderr"] as const) {
     child[name]?.setEncoding("utf8").on("data", (text: string) => {
       collected[name] = (collected[name] + text).slice(-MAX_COLLECTED);
+      onOutput?.(text);
     });
   }
   // Its exit status says why it has not read the input.
