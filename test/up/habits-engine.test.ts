@@ -108,7 +108,7 @@ test.serial("a second server is an error and is notified, and edits and commands
     write("users", "ann\n");
     const note =
       /web does not have your local changes to \.\/users, because this\s+command does not deploy files\s+To apply your files: {2}tsctl up\s/;
-    t.regex(await works("tsctl restart web"), note);
+    t.regex(await fails("tsctl restart web"), /restart would leave out your changes to \.\/users/);
     t.regex(await works("script -qec 'tsctl exec web true' /dev/null"), note);
     t.is(await works("tsctl exec web cat /users"), "ann\nbob\n");
     await works("tsctl up --verify 0s");

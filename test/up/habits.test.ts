@@ -39,7 +39,8 @@ async function start(t: ExecutionContext, files: Readonly<Record<string, string>
     const words = line.replace(/^up/, "up --no-wait").replaceAll("./", `${where}/`).split(" ");
     return expectStatus(t, cluster.socket, ["--project-directory", where, ...words], status, env);
   };
-  return { folder, write, tsctl };
+  const specs = () => cluster.manager.store.view((read) => read.all("service").map(({ spec }) => spec));
+  return { folder, write, tsctl, specs };
 }
 
 test("a forgotten file is refused, also by run and after down, until it is given up", async (t) => {
@@ -107,25 +108,38 @@ test("the command keeps all that was typed but the files", (t) => {
   t.is(commandWithFiles(typed, "up", ["a", "b", "c"], ["x y"]), "tsctl -p up up -f 'x y' -m 'new look' web");
 });
 
-test("restart and start name the edited files of their services, by the files of the last up", async (t) => {
+test("restart and start refuse to leave out the edited files of their services, by the files of the last up", async (t) => {
   const prod = `
 services: { web: { volumes: ["./users:/users:ro", "./conf:/conf:ro"], secrets: [key], configs: [site] } }
 secrets: { key: { file: key } }
 configs: { site: { file: site } }`;
-  const { tsctl, write } = await start(t, { "prod.yaml": prod, users: "a", "conf/a": "a", key: "a", site: "a" });
+  const { tsctl, write, folder, specs } = await start(t, {
+    "prod.yaml": prod,
+    users: "a",
+    "conf/a": "a",
+    key: "a",
+    site: "a",
+  });
   await tsctl(`up ${BOTH}`);
   t.notRegex(await tsctl("restart -d"), /warning/);
   write("users", "b");
+  const before = specs();
   t.regex(
-    await tsctl("restart -d web"),
-    /web does not have your local changes to \.\/users, .*\n {2}To apply your files: {2}tsctl up -f \S+ -f \S+prod.yaml --project-directory \S+\n$/,
+    await tsctl("restart -d", 1),
+    /^tsctl: restart would leave out your changes to \.\/users\n.*To apply your files: +tsctl up -f \S+ -f \S+prod.yaml --project-directory \S+\n.*deployed files: +tsctl restart -f .* -p shop\n$/s,
   );
+  t.deepEqual(specs(), before);
+  t.regex(await tsctl("restart -d -p shop web"), /warning: web does not have your local changes to \.\/users/);
+  t.notDeepEqual(specs(), before);
   t.notRegex(await tsctl("restart -d db"), /warning/);
   write("users", "a");
   for (const name of ["conf/new", "key", "site"]) write(name, "b");
-  t.regex(await tsctl("start -d"), /local changes to \.\/conf, \.\/key(,| and) \.\/site/);
+  t.regex(await tsctl("start -d"), /nothing to start/);
+  await tsctl("stop web");
+  t.regex(await tsctl("start -d", 1), /start would leave out your changes to \.\/conf, \.\/key(,| and) \.\/site/);
   await tsctl(`up ${BOTH}`);
-  t.notRegex(await tsctl("start -d"), /warning/);
+  rmSync(join(folder, "key"));
+  t.notRegex(await tsctl("restart -d"), /warning/);
 });
 
 test("files in another order are refused if that changes a service", async (t) => {

@@ -1,4 +1,5 @@
 /** Tests `tsctl up --images-only` with a limited certificate, in a checkout without the project's private files. */
+import { execFileSync } from "node:child_process";
 import { chmodSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
@@ -38,7 +39,7 @@ async function start(t: ExecutionContext) {
     }
   };
   const up = `up -f ${folder}/compose.yaml --resolve-image never --no-wait`;
-  const admin = (line: string, status = 0) => expectStatus(t, cluster.socket, line.split(" "), status);
+  const admin = (line: string, status = 0, env = {}) => expectStatus(t, cluster.socket, line.split(" "), status, env);
   write({ ...PRIVATE, "compose.yaml": composeFile("1") });
   await admin(up);
   await admin(`cluster client-certificate --stack shop -o ${folder}/ci.pem ci`);
@@ -104,7 +105,10 @@ test("a build or an image does not fall back to the default of a variable that w
   write({ ...PRIVATE, ".env": "PASSWORD=secret\nTAG=2\nAPI=prod", "compose.yaml": file("user: $API") });
   await admin(up);
   const args = `{ API: "\${API:-local}", NEVER: "\${NEVER:-1}" }`;
-  write({ ".env": "PASSWORD=secret\nTAG=2", "compose.yaml": file(`build: { context: ., args: ${args} }`) });
+  write({
+    ".env": "PASSWORD=secret\nTAG=2",
+    "compose.yaml": file(`user: prod\n    build: { context: ., args: ${args} }`),
+  });
   const refusal =
     "tsctl: nothing was changed: the variable API is no longer set, which would change the build of service shop_web; set the variable again in .env or in the shell; to deploy without the variable instead, add --accept-defaults";
   t.is(oneLine(await admin(up, 1)), `${refusal}; to store API in the cluster, run "tsctl env set -p shop API"\n`);
@@ -151,11 +155,26 @@ test("a stopped service gets its image, and stays stopped", async (t) => {
   t.is(oneLine(await admin("why web", 1)), "tsctl: no such service, task or node: web; try shop_web\n");
 });
 
-test("what else the files change is named, is in the history, and fails --strict", async (t) => {
+test("a setting that the Compose files change is refused until a full up has applied it", async (t) => {
   const { write, up, admin, pipeline, images } = await start(t);
+  write({ "compose.yaml": composeFile("2").replace("environment: [", 'environment: ["CURRENCY=$CURRENCY", ') });
+  t.regex(
+    await pipeline("--images-only", 1),
+    /^tsctl: --images-only would leave out other changes of your files\n.*change env CURRENCY of shop_web\.\n.*full access: +tsctl up -f \S+\n$/s,
+  );
+  t.deepEqual(images(), ["db:1", "web:1"]);
+  await pipeline("--images-only --strict db");
+  write({ ...PRIVATE, ".env": "PASSWORD=secret\nCURRENCY=EUR" });
+  await admin(up);
+  write({ ".env": "" });
+  t.notRegex(await pipeline("--images-only --strict"), /warning/);
+});
+
+test("a value of the pipeline's own is named, is in the history, and fails --strict", async (t) => {
+  const { write, admin, pipeline, images } = await start(t);
   write({ "compose.yaml": composeFile("2") });
   t.notRegex(await pipeline("--images-only --strict"), /warning/);
-  write({ "compose.yaml": composeFile("3").replace("environment: [", 'environment: ["CURRENCY=$CURRENCY", ') });
+  write({ "compose.yaml": composeFile("3"), "web.env": "A=1\nCURRENCY=test" });
   const warning =
     'tsctl: warning: --images-only deploys only images, so it skips this change in your files: env CURRENCY of shop_web\n  To apply all changes, run "tsctl up" as a client with full access.\n';
   t.is(
@@ -171,11 +190,36 @@ test("what else the files change is named, is in the history, and fails --strict
     /release 4 was deployed with --images-only, and so did not apply env CURRENCY of shop_web/,
   );
   t.regex(await admin("--format json stack history shop"), /"shop_web",\s*"fields":\s*\[\s*"env CURRENCY"/);
+  t.regex(await pipeline("--images-only", 0, { PASSWORD: "test" }), /skips this change .* env PASSWORD/);
+});
 
-  write({ ...PRIVATE, ".env": "PASSWORD=secret\nCURRENCY=EUR" });
-  await admin(up);
-  write({ ".env": "" });
-  t.notRegex(await pipeline("--images-only --strict"), /warning/);
+test("an edited mounted file is refused, but a clone's permissions and its lack of private files are not", async (t) => {
+  const { folder, write, up, admin, pipeline, images } = await start(t);
+  const file = (tag: string) =>
+    composeFile(tag).replace("secrets: [key]", 'secrets: [key]\n    volumes: ["./conf:/conf:ro"]');
+  mkdirSync(join(folder, "conf"));
+  write({ ...PRIVATE, "compose.yaml": file("1"), "conf/site": "a", "conf/other": "a" });
+  execFileSync("git", ["init", "-q"], { cwd: folder });
+  execFileSync("git", ["add", "conf"], { cwd: folder });
+  const env = { PATH: process.env.PATH! };
+  await admin(up, 0, env);
+  const refusal = /web does not have your local changes to \.\/conf,/;
+  rmSync(join(folder, "conf/other"));
+  t.regex(await pipeline("--images-only", 1, env), refusal);
+
+  write({ "conf/private.key": "key" });
+  await admin(up, 0, env);
+  for (const name of [...Object.keys(PRIVATE), "conf/private.key"]) rmSync(join(folder, name));
+  chmodSync(join(folder, "conf/site"), 0o666);
+  write({ "compose.yaml": file("2") });
+  await pipeline("--images-only --strict", 0, env);
+  write({ "compose.yaml": file("3"), "conf/site": "b" });
+  t.regex(await pipeline("--images-only", 1, env), refusal);
+  t.regex(await pipeline("--images-only --dry-run", 1, env), refusal);
+  t.deepEqual(images(), ["db:2", "web:2"]);
+  await pipeline("--images-only db", 0, env);
+  write({ "conf/site": "a", "key.txt": "another key" });
+  t.regex(await pipeline("--images-only", 1, env), /local changes to \.\/key.txt,/);
 });
 
 /** It has what `up` stores otherwise than the file says, and variables in values of many types. */
@@ -203,7 +247,7 @@ volumes: { data:, logs:, other: }
 secrets: { key: { file: key.txt }, token: { environment: TOKEN_OF_SECRET } }
 configs: { site: { content: one } }`;
 
-const EDITS: readonly (readonly [before: string, after: string, named: string])[] = [
+const EDITS: readonly (readonly [before: string, after: string, named: string, status?: number])[] = [
   ["LEVEL: info", "LEVEL: debug", "env LEVEL of shop_web"],
   ["command: migrate", "command: upgrade", "args of shop_migrate"],
   ["content: one", "content: two", "config /site.conf of shop_web"],
@@ -211,7 +255,8 @@ const EDITS: readonly (readonly [before: string, after: string, named: string])[
   ["logs:/logs", "other:/logs", "mount /logs of shop_db"],
   ["/cache, ", "/cache, /more, ", "mount /more of shop_db"],
   ["tswarm.http.port: 80", "tswarm.http.port: 81", "label tswarm.http.port of shop_web"],
-  ["  db: {", "  # db: {", "the removal of shop_db"],
+  ["  db: {", "  # db: {", "the removal of shop_db", 0],
+  ["command: migrate", "command: migrate, scale: 2", "replicas of shop_migrate", 0],
 ];
 
 test("a checkout without the private files finds each edit, and nothing else", async (t) => {
@@ -223,19 +268,18 @@ test("a checkout without the private files finds each edit, and nothing else", a
   write({ "defaults.env": "A=0\n", "compose.yaml": RICH });
   await admin(`${up} --profile tools`);
   for (const name of Object.keys(PRIVATE)) rmSync(join(folder, name));
-  const named = async (file: string) => {
+  const named = async (file: string, status: number) => {
     write({ "compose.yaml": file });
-    const output = await pipeline("--images-only --dry-run");
-    return [
-      ...output.matchAll(
-        /warning: (?:--images-only deploys only images, so it skips this change in your files: |(?=cannot check your files))(cannot.*\n.*|.*)/g,
-      ),
-    ].map(([, text]) => text);
+    const output = await pipeline("--images-only --dry-run", status);
+    const lines =
+      /(?:The Compose files change |skips this change in your files: |(?=cannot check your files))(cannot.*\n.*|.*?(?=\.?\n))/g;
+    return [...output.matchAll(lines)].map(([, text]) => text);
   };
-  t.deepEqual(await named(RICH), []);
-  for (const [before, after, text] of EDITS) t.deepEqual(await named(RICH.replace(before, after)), [text]);
+  t.deepEqual(await named(RICH, 0), []);
+  for (const [before, after, text, status = 1] of EDITS)
+    t.deepEqual(await named(RICH.replace(before, after), status), [text]);
   t.regex(
-    (await named(RICH.replace("command: migrate", "init: perhaps")))[0]!,
+    (await named(RICH.replace("command: migrate", "init: perhaps"), 0))[0]!,
     /^cannot check your files for changes other than images.*init/s,
   );
 });

@@ -17,8 +17,6 @@ const withCluster = sharedCluster("tw", { hosts: HOSTS, clients: ["client"], eng
 
 /** Compose, and `tsctl start`, end before the programs listen. */
 const SETTLING = { limitMs: 90_000, intervalMs: 250 };
-const EDITED_FILE_NOTE =
-  /web does not have your local changes to \.\/users, because this command does not deploy files/;
 
 interface Play {
   readonly t: ExecutionContext;
@@ -81,7 +79,6 @@ async function runCommand(play: Play, { edits, line, refusal }: Command): Promis
   t.log(`$ tsctl ${line}\n${our.text}`);
   t.false(their.hasFailed, their.text);
   t.is(our.hasFailed, refusal !== undefined);
-  if (EDITED_FILE_NOTE.test(our.text)) explained.add("users");
   if (!refusal) return;
   t.regex(our.text, refusal);
   await runningUnderCompose(play);

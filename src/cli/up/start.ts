@@ -1,4 +1,4 @@
-/** Implements `tsctl start` and `tsctl restart`. Each is a rollout that makes no release, and applies no edited file. */
+/** Implements `tsctl start` and `tsctl restart`. Each is a rollout that makes no release, and deploys no file. */
 
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { DeploymentPlan, type PlannedService } from "../../api/generated/tswarm/v1/deployments.js";
@@ -9,6 +9,7 @@ import { isStopped } from "../../model/stacks/handover-stop.js";
 import { runsToCompletion } from "../../model/stacks/runs-once.js";
 import { isScaledToZero, isStoppedByUser, withoutStop } from "../../model/stacks/user-stop.js";
 import { hasEnded, isWanted } from "../../model/task-states.js";
+import type { Connection } from "../../operations/connection.js";
 import type { ServiceView } from "../../operations/convergence/view.js";
 import { ClientError, unlessFailed } from "../../operations/failure.js";
 import { isPaused } from "../../operations/jobs/pause-label.js";
@@ -35,17 +36,11 @@ import { explainFailure } from "../stack/failure/cause.js";
 import { readOrRefuse } from "../stack/files.js";
 import { readSettings } from "../stack/run-deployment.js";
 import { parseWhole } from "../values/amount.js";
-import { tellOfEditedFiles } from "./edited-files.js";
+import { checkEditedFiles } from "./edited-files.js";
 import { failedVersionWarnings } from "./failed-versions.js";
 import { watchLeftFiles } from "./left-files.js";
 import { addServicesFlags } from "./project-flags.js";
-import {
-  notDeployedText,
-  type OpenProject,
-  openOwnProject,
-  type ProjectService,
-  selectWithRelated,
-} from "./project-services.js";
+import { notDeployedText, openOwnProject, type ProjectService, selectWithRelated } from "./project-services.js";
 import { addStopFlags, checkTasksMayEnd } from "./stop-flags.js";
 
 type Verb = "start" | "restart";
@@ -126,6 +121,8 @@ async function startServices(invocation: Invocation, verb: Verb): Promise<number
   );
   const refused = decided.find(({ isNamed, reason }) => isNamed && reason);
   if (refused) throw new CommandError(refused.reason!);
+  const starting = decided.flatMap(({ live, spec }) => (spec ? [[serviceName(live!), spec.task] as const] : []));
+  await checkEditedFiles(invocation, verb, stack, new Map(starting));
   const reasons = decided.flatMap(({ reason }) => reason ?? []);
   printWarnings(invocation.terminal, reasons);
   const left = project.services.filter(
@@ -152,26 +149,19 @@ async function startServices(invocation: Invocation, verb: Verb): Promise<number
     const own = { name: serviceName(live!), key: name, before: live, spec, dependsOn, runsOnce };
     return { ...own, hasReplicas: spec?.mode !== live!.spec!.mode, resolve: ResolveImages.WHEN_NEW, isResized: false };
   });
-  const tellOfEdits = () =>
-    tellOfEditedFiles(invocation, stack, new Map(services.map(({ name, before }) => [name, before?.spec?.task])));
-  const status = await rollOut(invocation, project, verb, {
+  return rollOut(invocation, connection, verb, {
     ...DeploymentPlan.fromPartial({ ...settings, timeoutMs, stack }),
     services,
-  }).catch(async (error: unknown) => {
-    // The edit may be the repair of what has failed.
-    if (error instanceof CommandError && error.exitCode === ExitCode.failure) await tellOfEdits();
-    throw error;
   });
-  await tellOfEdits();
-  return status;
 }
 
-async function rollOut(
+/** Writes the services in the order of their dependencies, and makes no release. @throws ClientError */
+export async function rollOut(
   invocation: Invocation,
-  { connection }: OpenProject,
+  connection: Connection,
   verb: Verb,
   plan: DeploymentPlan,
-): Promise<number> {
+): Promise<typeof ExitCode.success> {
   const { now, onInterrupt } = invocation.terminal;
   const display = new StackDisplay(invocation, invocation.flags.quiet === true);
   const did = (change: object) => display.did({ ...(change as AppliedChange), action: `${verb}ed` });

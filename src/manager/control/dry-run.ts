@@ -4,6 +4,7 @@ import type {
   CheckAddressesRequest,
   CheckChangesRequest,
   CheckChangesResponse,
+  CompareArchiveRequest,
   CompareSecretRequest,
   CheckChangesResponse_Refusal as Refusal,
 } from "../../api/generated/tswarm/v1/planner.js";
@@ -18,7 +19,7 @@ import type { ControlContext, Methods } from "./context.js";
 import { prepareLevel } from "./dry-run-level.js";
 import type { DryRun, ServiceWrite, WriteContext } from "./hooks.js";
 import { admitNetwork } from "./networks.js";
-import { compareSecret } from "./payloads.js";
+import { compareArchive, compareSecret } from "./payloads.js";
 import { checkConfigSpec, checkSecretSpec } from "./validation/payload.js";
 
 type Kind = "network" | "secret" | "config" | "service";
@@ -122,6 +123,7 @@ export function checkMethods(context: ControlContext): Methods {
   const { store, log } = context;
   return {
     compareSecret: unary((request: CompareSecretRequest) => store.view((read) => compareSecret(request, read)), log),
+    compareArchive: unary((request: CompareArchiveRequest) => store.view((read) => compareArchive(request, read)), log),
     checkAddresses: unary(
       (request: CheckAddressesRequest) => ({ warnings: store.view((read) => addressWarnings(read, request)) }),
       log,

@@ -2,7 +2,14 @@
 
 import { createHash, timingSafeEqual } from "node:crypto";
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import type { CompareSecretRequest, CompareSecretResponse } from "../../api/generated/tswarm/v1/planner.js";
+import type {
+  CompareArchiveRequest,
+  CompareArchiveResponse,
+  CompareSecretRequest,
+  CompareSecretResponse,
+} from "../../api/generated/tswarm/v1/planner.js";
+import { attempt } from "../../async/attempt.js";
+import { ArchiveError, fileFingerprints, unpackFiles } from "../../model/stacks/project-files-archive.js";
 import { isUpdating } from "../../model/updates/last-converged.js";
 import { invalidArgument, notFound } from "../../rpc/status-error.js";
 import type { Cause } from "../../store/cause.js";
@@ -122,6 +129,20 @@ export function compareSecret({ secretId, data }: CompareSecretRequest, read: St
   const spec = read.get("secret", checkId("secret", secretId))?.spec;
   if (!spec) throw notFound(`secret ${secretId} not found`);
   return { equal: isSameData(data, spec.data) };
+}
+
+/** @throws StatusError */
+export function compareArchive(request: CompareArchiveRequest, read: StoreReader): CompareArchiveResponse {
+  const parts = request.secretIds.map((id) => {
+    const spec = read.get("secret", checkId("secret", id))?.spec;
+    if (!spec) throw notFound(`secret ${id} not found`);
+    return spec.data;
+  });
+  const files = attempt(() => unpackFiles(parts), ArchiveError);
+  if (!files) throw invalidArgument("the secrets are not the parts of one archive");
+  const deployed = new Set(fileFingerprints(files));
+  const given = new Set(request.fingerprints);
+  return { hasAll: deployed.isSupersetOf(given), hasOthers: !deployed.isSubsetOf(given) };
 }
 
 /** Compares digests, so that the time does not depend on where the data differ, or on whether their lengths do. */

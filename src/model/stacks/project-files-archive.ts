@@ -89,6 +89,18 @@ export function fileDigest({ kind, data }: Pick<ProjectFile, "kind" | "data">): 
   return kind === "folder" ? kind : `${kind}:${createHash("sha256").update(data).digest("base64url")}`;
 }
 
+/** Returns a text for each file and link. It covers only what git tracks, so that all clones of a commit agree on it. */
+export function fileFingerprints(files: readonly ProjectFile[]): string[] {
+  return files
+    .filter(({ kind }) => kind !== "folder")
+    .map((file) => {
+      const isProgram = (file.mode & 0o100) !== 0;
+      return createHash("sha256")
+        .update(JSON.stringify([file.path, fileDigest(file), isProgram]))
+        .digest("base64url");
+    });
+}
+
 /** Returns the folder of a path in an archive. */
 export function parentOf(path: string): string {
   return path.slice(0, Math.max(0, path.lastIndexOf("/")));

@@ -7,6 +7,7 @@ import type { Stack } from "../../rollout/stack.js";
 import { RARE_VALUE, TRIAL_VALUES } from "../checkout/variable-trials.js";
 import { loadStack } from "../compose/load.js";
 import { StackFileError } from "../compose/node.js";
+import { absolutePath } from "../compose/project.js";
 import { readStackFiles, type StackRequest } from "../compose/request.js";
 import { ComposeWarnings } from "../compose/warnings.js";
 
@@ -33,6 +34,17 @@ export function readPartially(request: StackRequest, wereSet: readonly string[],
     first.stack,
     readWith(request, lines.join("\n"), [...SECOND_VALUES, "false", ...FIRST_VALUES], standIns).stack,
   ];
+}
+
+/** Returns a request for a checkout that has nothing but its Compose files: no variable, and no `env_file`. */
+export function withoutValues<Request extends StackRequest>(request: Request): Request {
+  const named = request.files.map((file) => absolutePath(file, request.directory));
+  const readFile = (path: string): Uint8Array => {
+    // The files of `include` and `extends` are known only by their ending.
+    if (path === "-" || named.includes(path) || /\.ya?ml$/.test(path)) return request.readFile(path);
+    throw Object.assign(new Error(`${path} is left out`), { code: "ENOENT" });
+  };
+  return { ...request, env: { HOME: request.env.HOME }, storedVariables: undefined, readFile };
 }
 
 interface Reading {

@@ -1,5 +1,5 @@
 /**
- * Finds what a project's files change beside the images. It names only what is certain, since --strict fails on it: no
+ * Finds what a project's files change beside the images. It names only what is certain, since the command may refuse it: no
  * value that the checkout lacks, and nothing that `up` adds to a service by itself. The module is pure.
  */
 import { posix } from "node:path";
@@ -61,6 +61,22 @@ export function unappliedSettings(
       wantedFields(second, readings[1], live.spec!),
     ).filter((field) => isOfFile(field, first, live.spec!));
     return fields.length > 0 ? { service, fields } : [];
+  });
+}
+
+/**
+ * Keeps the differences that a plain `up` would apply from any checkout with these Compose files. It leaves out the
+ * number of replicas, which people also change by hand, and removed services, which need --remove-orphans.
+ * @param ofComposeFiles the differences that are found without any variable or `env_file`
+ */
+export function editedSettings(
+  differences: readonly UnappliedSettings[],
+  ofComposeFiles: readonly UnappliedSettings[],
+): UnappliedSettings[] {
+  return differences.flatMap(({ service, fields }) => {
+    const certain = ofComposeFiles.find((one) => one.service === service)?.fields ?? [];
+    const edited = fields.filter((field) => field !== "replicas" && certain.includes(field));
+    return edited.length > 0 ? { service, fields: edited } : [];
   });
 }
 

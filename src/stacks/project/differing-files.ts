@@ -3,11 +3,17 @@ import { isDeepStrictEqual } from "node:util";
 import type { ContainerSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { ConfigReference, SecretReference } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { partsOf, pathOfArchive, projectMounts } from "../../model/stacks/project-files.js";
-import type { LiveObjects } from "../../rollout/plan/live-stack.js";
+import { type LiveObjects, nameOf } from "../../rollout/plan/live-stack.js";
 import type { Stack } from "../../rollout/stack.js";
 import { type PathRoots, pathName } from "./names.js";
 
 type Reference = SecretReference | ConfigReference;
+
+export interface DifferingPath {
+  readonly name: string;
+  /** Set for a mount: the parts of the checkout's archive, and the secrets that have the parts of the deployed one. */
+  readonly archive?: { readonly parts: readonly Uint8Array[]; readonly secretIds: string[] };
+}
 
 /**
  * Lists the mounted paths, and the files of secrets and configs. What only one of the two mounts is an edit of the
@@ -20,7 +26,7 @@ export function differingFiles(
   stack: Stack,
   live: LiveObjects,
   roots: PathRoots,
-): readonly string[] {
+): readonly DifferingPath[] {
   const targetOf = ({ target }: Reference) => (target?.$case === "file" ? target.value.name : undefined);
   const isAt = (one: Reference) => (other: Reference) => targetOf(one) === targetOf(other);
   const hasSecret = (one: SecretReference): boolean => {
@@ -35,15 +41,19 @@ export function differingFiles(
     return isDeepStrictEqual(live.configs.find((config) => config.id === id)?.spec?.data, data);
   };
   const archives = projectMounts(wanted).flatMap(({ readOnly, follow }) => readOnly ?? follow ?? []);
-  const ofMounts = archives.flatMap((id) => {
+  const ofMounts = archives.flatMap((id): DifferingPath | [] => {
     const [parts, present] = [partsOf(id, wanted.secrets), partsOf(id, running.secrets)];
     if (present.length === 0 || (parts.length === present.length && parts.every(hasSecret))) return [];
-    return pathOfArchive(present[0]!.target!.value.name) ?? [];
+    const data = parts.flatMap(({ secretName }) => stack.secrets.filter((spec) => nameOf({ spec }) === secretName));
+    const name = pathOfArchive(present[0]!.target!.value.name);
+    // The checkout has made no archive of a path that it lacks.
+    if (name === undefined || data.length === 0) return [];
+    return { name, archive: { parts: data.map((one) => one.data), secretIds: present.map((one) => one.secretId) } };
   });
   const ofPayloads = (stack.payloadSources ?? []).filter(({ kind, name }) =>
     kind === "secret"
       ? wanted.secrets.some((one) => one.secretName === name && running.secrets.some(isAt(one)) && !hasSecret(one))
       : wanted.configs.some((one) => one.configName === name && running.configs.some(isAt(one)) && !hasConfig(one)),
   );
-  return [...ofMounts, ...ofPayloads.map(({ path }) => pathName(path, roots))];
+  return [...ofMounts, ...ofPayloads.map(({ path }) => ({ name: pathName(path, roots) }))];
 }

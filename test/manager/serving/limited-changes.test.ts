@@ -10,6 +10,7 @@ import { Secret, Service } from "../../../src/api/generated/docker/swarmkit/v1/o
 import { ServiceSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import {
   CheckChangesRequest,
+  CompareArchiveRequest,
   CompareSecretRequest,
   PlannerService,
 } from "../../../src/api/generated/tswarm/v1/planner.js";
@@ -103,8 +104,11 @@ test("a limited certificate can test a guess only against its own secrets", (t) 
   for (const [limit, own] of LIMITS) {
     for (const secretId of [...SECRETS.map(({ id }) => id), "unknown"]) {
       const compare = () => call(PlannerService.compareSecret, CompareSecretRequest.fromPartial({ secretId }), limit);
-      if (own.includes(secretId)) t.notThrows(compare, secretId);
-      else t.throws(compare, { code: status.PERMISSION_DENIED }, secretId);
+      const archive = CompareArchiveRequest.fromPartial({ secretIds: [own[0]!, secretId] });
+      for (const guess of [compare, () => call(PlannerService.compareArchive, archive, limit)]) {
+        if (own.includes(secretId)) t.notThrows(guess, secretId);
+        else t.throws(guess, { code: status.PERMISSION_DENIED }, secretId);
+      }
     }
   }
 });

@@ -40,8 +40,8 @@ const HABITS: readonly ((situation: Situation) => readonly Step[])[] = [
   },
   ({ edits, pick }) => [command(edits, `up -d --force-recreate ${pick(SERVICES)}`)],
   ({ edits, fresh }) => [command({ ...edits, greeting: fresh }, "restart web")],
-  ({ edits, fresh, pick }) => [command({ ...edits, users: fresh }, pick(["restart", "restart web"]))],
-  ({ edits, fresh }) => [command(edits, "stop web"), command({ ...edits, users: fresh }, "start web")],
+  ({ edits, fresh, pick }) => afterEdit({ ...edits, users: fresh }, pick(["restart", "restart web"])),
+  ({ edits, fresh }) => [command(edits, "stop web"), ...afterEdit({ ...edits, users: fresh }, "start web")],
   ({ edits, pick }) => [command(edits, `restart ${pick(SERVICES)}`)],
   ({ edits, pick }) => [command(edits, `stop ${pick(SERVICES)}`), pick([command(edits, "start"), up(edits)])],
   ({ edits }) => [command(edits, "stop"), { hosts: ["host1", "host2"] }, command(edits, "start")],
@@ -57,6 +57,11 @@ const HABITS: readonly ((situation: Situation) => readonly Step[])[] = [
   ],
   ({ pick }) => [{ hosts: pick([["host1"], ["host2"], ["host1", "host2"]]) }],
 ];
+
+/** Compose gives the edited file to the container. tsctl refuses, and its user does what it advises. */
+function afterEdit(edits: Edits, words: string): readonly Command[] {
+  return [{ ...command(edits, words), refusal: /would leave out your changes to \.\/users/ }, up(edits)];
+}
 
 function runOf(edits: Edits, row: string): Command {
   return command(edits, `run --rm -T web sh -c 'echo ${row} | tee -a /static/rows /uploads/rows'`);

@@ -170,9 +170,9 @@ export const LIMITED_CALLS: ReadonlyMap<string, CallRule> = new Map([
   checked(AddressCheckService.checkTask, ({ taskId }, scope) => {
     scope.checkShown(scope.read.get("task", taskId)?.serviceId);
   }),
-  checked(PlannerService.compareSecret, ({ secretId }, scope) => {
-    const secret = scope.read.get("secret", secretId);
-    if (!secret || !scope.showsPayload(secret)) throw scope.refusal();
+  checked(PlannerService.compareSecret, ({ secretId }, scope) => checkSecretShown(secretId, scope)),
+  checked(PlannerService.compareArchive, ({ secretIds }, scope) => {
+    for (const id of secretIds) checkSecretShown(id, scope);
   }),
   checked(PlannerService.checkChanges, checkDeployment),
   checked(PlannerService.checkAddresses, ({ services, removedServiceIds }, scope) => {
@@ -195,6 +195,11 @@ export const LIMITED_CALLS: ReadonlyMap<string, CallRule> = new Map([
   }),
   ...[Images.prepare, Images.commit].map((method) => checked(method, ({ name }, scope) => scope.checkImageName(name))),
 ]);
+
+function checkSecretShown(id: string, scope: Scope): void {
+  const secret = scope.read.get("secret", id);
+  if (!secret || !scope.showsPayload(secret)) throw scope.refusal();
+}
 
 /** The check says whether a mount has the options of an existing volume, which would confirm a guessed password. Such a change is refused later anyway. */
 function withoutGuesses({ serviceId, spec }: CheckServiceRequest, scope: Scope): CheckServiceRequest {
