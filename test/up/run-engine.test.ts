@@ -81,7 +81,7 @@ test.serial("a README's first command runs before the service, which then finds 
 
     build("2");
     write(".env", "ROW=other\n");
-    const beside = await tsctl(0, "run web", "echo $VERSION; wget -qO- db; touch /state/new");
+    const beside = await tsctl(0, "run --build web", "echo $VERSION; wget -qO- db; touch /state/new");
     t.is(beside.stdout, "2\nrow\n");
     t.notRegex(beside.stderr, /read-only/);
     const twin = begin("run --no-build web");
@@ -96,5 +96,62 @@ test.serial("a README's first command runs before the service, which then finds 
     await tsctl(0, "down");
     t.regex((await last.outcome).stderr, /the task was stopped/);
     t.notRegex((await tsctl(0, "network ls")).stdout + (await tsctl(0, "secret ls")).stdout, /shop/);
+  });
+});
+
+const MIGRATING = `
+name: books
+x-app: &app { build: ., stop_signal: SIGKILL, volumes: ["applied:/applied"] }
+services:
+  migrate: { <<: *app, command: sh -c "cat /migrations/* >>/applied/by-service" }
+  web:
+    <<: *app
+    command: sleep 1000000
+    pre_start: [{ command: sh -c "cat /migrations/* >>/applied/by-step" }]
+    depends_on: { migrate: { condition: service_completed_successfully } }
+volumes: { applied: }
+`;
+
+test.serial("an uncommitted migration is neither built nor applied, and only an own build is used", async (t) => {
+  await withCluster(t, async (cluster) => {
+    await cluster.engines.load(makeImage({ tags: [IMAGE] }));
+    const { PATH = "", DOCKER_HOST = "", DOCKER_CONFIG = "" } = cluster.engines.clientEnvironment("host1");
+    const clone = () => {
+      const cwd = temporaryDirectory(t);
+      const add = (name: string) => writeFileSync(join(cwd, `${name}.sql`), `${name}\n`);
+      writeFileSync(join(cwd, "compose.yaml"), MIGRATING);
+      writeFileSync(join(cwd, "Dockerfile"), `FROM ${IMAGE}\nCOPY *.sql /migrations/\n`);
+      add("first");
+      const tsctl = async (line: string) => {
+        const args = ["-s", cluster.socket, ...line.split(" ")];
+        const outcome = await start(args, { PATH, DOCKER_HOST, DOCKER_CONFIG }, { cwd, input: "" }).outcome;
+        t.is(outcome.status, 0, `${line}: ${outcome.stderr}`);
+        return outcome;
+      };
+      return { add, tsctl };
+    };
+    const [ann, bob] = [clone(), clone()];
+    await ann.tsctl("up --verify 0s");
+    const history = (await ann.tsctl("stack history --format json")).stdout;
+    const look = "run web grep -rh . /migrations";
+
+    ann.add("uncommitted");
+    const plain = await ann.tsctl(look);
+    t.is(plain.stdout, "first\n");
+    t.regex(
+      plain.stderr,
+      /^web uses the image \S*books_web\S+, which is deployed; to build your sources, add --build$/m,
+    );
+    t.notRegex(plain.stderr, /^building/m);
+
+    await ann.tsctl("build -q");
+    const built = await ann.tsctl(look);
+    t.regex(built.stdout, /uncommitted/);
+    t.regex(built.stderr, /which "tsctl build" has built in this checkout/);
+    t.is((await bob.tsctl(look)).stdout, "first\n");
+
+    t.is((await ann.tsctl("exec web cat /applied/by-service /applied/by-step")).stdout, "first\nfirst\n");
+    t.is((await ann.tsctl("stack history --format json")).stdout, history);
+    await ann.tsctl("down");
   });
 });

@@ -9,6 +9,7 @@ import { systemClock } from "../../src/async/clock.js";
 import { isOneOff } from "../../src/model/labels/task-label.js";
 import { oneLine } from "../../src/model/text/message-parts.js";
 import { containerOf } from "../../src/model/workload.js";
+import { readStackRecord } from "../../src/operations/stack-record.js";
 import { nameOf } from "../../src/rollout/plan/live-stack.js";
 import { execute } from "../cli/run.js";
 import { WITHOUT_HEARTBEATS } from "../manager/manager-group.js";
@@ -17,8 +18,9 @@ import { temporaryDirectory } from "../temporary-directory.js";
 
 async function start(t: ExecutionContext, services: string) {
   const cluster = await TestCluster.start(t, 1, { clock: systemClock, ...WITHOUT_HEARTBEATS });
-  const file = join(temporaryDirectory(t), "compose.yaml");
-  const write = (text: string) => writeFileSync(file, `name: shop\nservices: { ${text} }`);
+  const folder = temporaryDirectory(t);
+  const file = join(folder, "compose.yaml");
+  const write = (text: string, more = "") => writeFileSync(file, `name: shop\nservices: { ${text} }\n${more}`);
   write(services);
   const { store } = cluster.manager;
   /** What the agents make of each service's tasks. */
@@ -35,9 +37,17 @@ async function start(t: ExecutionContext, services: string) {
     cluster,
     outcomes,
     ran,
+    folder,
     write,
     tsctl,
     inProject: (words: string) => tsctl(`-f ${file} ${words}`),
+    /** What `run` must leave as it is. */
+    state: async () => ({
+      services: all().map(({ spec }) => spec),
+      tasks: all().map(({ id }) => cluster.tasks(id).map((task) => task.id)),
+      record: await readStackRecord(cluster.connect(t), "shop"),
+      history: (await tsctl("--format json stack history shop")).stdout,
+    }),
     names: () => all().map(nameOf).sort(),
     service: (name: string) => all().find((one) => nameOf(one) === `shop_${name}`)!,
   };
@@ -75,25 +85,51 @@ test("the task waits for its dependencies' conditions, and its own service is no
   t.deepEqual(names(), ["shop_db", "shop_other", "shop_seed"]);
 });
 
-test("it has the files' settings, changes no running service, and starts one that was scaled to zero", async (t) => {
+test("it has the files' settings, and starts a stopped dependency as it is deployed, without a release", async (t) => {
   const services = (image: string) =>
     `db: { ${image} }, cache: { ${image} }, web: { ${image}, depends_on: [db, cache] }`;
-  const { ran, write, tsctl, inProject, service } = await start(t, services(A));
+  const { ran, write, tsctl, inProject, service, state } = await start(t, services(A));
   await inProject("up --verify 0s");
+  const { tasks: _, ...before } = await state();
   await tsctl("service scale -d shop_cache=0");
-  const before = ["db", "web"].map((name) => service(name).spec);
+  await inProject("stop db");
   write(services(B));
-  await inProject("run web migrate");
+  const { stderr } = await inProject("run web migrate");
   t.is(`image: ${containerOf(ran[0]!.spec)!.image}`, B);
-  t.deepEqual(
-    ["db", "web"].map((name) => service(name).spec),
-    before,
-  );
+  t.regex(stderr, /^web uses the image registry.test\/app@sha256:b{12}$/m);
+  const { tasks: __, ...after } = await state();
+  t.deepEqual(after, before);
   t.like(service("cache").spec!.mode, { value: { replicas: 1 } });
 });
 
-test("a dependency that fails keeps the command from running, and the next run tries it again", async (t) => {
-  const { outcomes, ran, inProject } = await start(
+test("edited files change and repeat no deployed service, and leave the record and the history alone", async (t) => {
+  const services = (version: string) =>
+    `seed: { ${A}, command: seed${version}, configs: [site] },
+     web: { ${A}, secrets: [login], configs: [site], pre_start: [{ command: step${version} }],
+       depends_on: { seed: { condition: service_completed_successfully } },
+       deploy: { labels: { tswarm.http.host: shop.test, tswarm.http.port: 80, tswarm.http.basic-auth: "secret:login" } } }`;
+  const { cluster, outcomes, ran, folder, write, inProject, state } = await start(t, "");
+  const edit = (version: string, more = "") => {
+    writeFileSync(join(folder, "login"), `ann:$6$salt$${version.repeat(86)}\n`);
+    write(services(version) + more, `secrets: { login: { file: login } }\nconfigs: { site: { content: v${version} } }`);
+  };
+  Object.assign(outcomes, { shop_seed: TaskState.COMPLETE, "shop_web-pre-start": TaskState.COMPLETE });
+  edit("1");
+  const first = await inProject("up --verify 0s");
+  t.is(first.status, 0, first.stderr);
+  const before = await state();
+  edit("2", `, later: { ${A}, volumes: ["./data:/data"] }`);
+  const { stderr } = await inProject("run web grep");
+  t.regex(stderr, /web uses the image \S+, which is deployed\n/);
+  t.deepEqual(await state(), before);
+  const { store } = cluster.manager;
+  const { configId } = containerOf(ran[0]!.spec)!.configs[0]!;
+  t.is(String(store.view((read) => read.get("config", configId))!.spec!.data), "v2");
+  t.is(store.view((read) => read.all("secret")).length, 1, "the route would have taken a new version");
+});
+
+test("a dependency that has failed keeps the command from running, and is not repeated", async (t) => {
+  const { outcomes, ran, inProject, state } = await start(
     t,
     `seed: { ${A} }, web: { ${A}, depends_on: { seed: { condition: service_completed_successfully } } }`,
   );
@@ -102,9 +138,13 @@ test("a dependency that fails keeps the command from running, and the next run t
   t.deepEqual([status, ran], [1, []]);
   t.regex(
     oneLine(stderr),
-    /shop_seed.*; your command was not run, because service web depends on shop_seed; to run the command without waiting for shop_seed, add --no-deps\n$/,
+    /shop_seed.*; your command was not run, because service web depends on shop_seed; to try seed again, run "tsctl up seed"; to run the command without waiting for shop_seed, add --no-deps\n$/,
   );
   outcomes.shop_seed = TaskState.COMPLETE;
+  const before = await state();
+  t.regex(oneLine((await inProject("run web setup")).stderr), /your command was not run/);
+  t.deepEqual([await state(), ran], [before, []]);
+  await inProject("up --verify 0s seed");
   await inProject("run web setup");
   t.is(ran.length, 1);
 });

@@ -146,8 +146,8 @@ export const RUN_COMMAND: CommandDefinition = {
         "--write-volumes",
         "Mount the project's volumes writable even while other tasks write to them; a database's volumes are excepted",
       )
-      .option("--build", "Build the service if it has a build: section, even if its image would be pulled")
-      .option("--no-build", "Use the image that is deployed, or was built before")
+      .option("--build", "Build the service first, instead of using its deployed image")
+      .option("--no-build", "Do not build, even if the service has no image yet")
       .option(
         "--allow-privileges",
         "Allow the services of an existing stack to gain the keys privileged, devices or gpus, or a less strict security_opt",

@@ -5,6 +5,7 @@ import { listNodes } from "../../operations/objects.js";
 import { nameOf } from "../../rollout/plan/live-stack.js";
 import { shortList } from "../../stacks/compose/warnings.js";
 import { imageOf } from "../../stacks/deploy/built-names.js";
+import { checkoutId } from "../../stacks/project/checkout.js";
 import { changePulls, imageUses, type PullRecord } from "../../stacks/project/pulls.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
 import { CommandError, ExitCode } from "../failure.js";
@@ -20,7 +21,7 @@ import { addImageProjectFlags, readImageProject } from "./image-project.js";
 const build: Action = async (given) => {
   const { terminal } = given;
   const flags = new FlagReader(given.flags);
-  const progress = flags.value("--progress", oneOf("auto", "tty", "plain", "json", "quiet"));
+  const progress = flags.value("--progress", oneOf("auto", "tty", "plain", "json", "quiet")) ?? "auto";
   const isQuiet = flags.isSet("--quiet") || progress === "quiet";
   if (isQuiet && progress !== "quiet") flags.refuse(["--progress"], "cannot be combined with --quiet");
   const args = [
@@ -29,7 +30,7 @@ const build: Action = async (given) => {
     ...flags.values("--build-arg", nonEmpty).map((one) => `--build-arg=${one}`),
   ];
   const deps = flags.isSet("--with-dependencies");
-  const { connection, whole, chosen, live } = await readImageProject(given, { readsBuilds: true, deps });
+  const { request, connection, whole, chosen, live } = await readImageProject(given, { readsBuilds: true, deps });
   const builders = chosen.services.filter((one) => one.build);
   const without = given.args.filter((name) => !builders.some((one) => one.name === name));
   if (without.length > 0 || builders.length === 0) {
@@ -43,9 +44,12 @@ const build: Action = async (given) => {
   const invocation = { ...given, flags: { ...given.flags, quiet: isQuiet } };
   const nodes = await listNodes(connection);
   const built = await buildImages(invocation, connection, chosen, { nodes, live, args, progress });
+  const builtIn = checkoutId(request.projectDirectory);
   const records = imageUses(whole, live, []).flatMap(({ service, builder, running }) => {
-    if (!running || !builder || !built.has(pushedName(imageOf(builder))!)) return [];
-    return [[nameOf(service), (record: PullRecord) => ({ ...record, next: { replaces: running.image } })] as const];
+    const image = builder && built.get(pushedName(imageOf(builder))!);
+    if (!running || !image) return [];
+    const next = { replaces: running.image, builtIn, builtDigest: image.digest };
+    return [[nameOf(service), (record: PullRecord) => ({ ...record, next })] as const];
   });
   await changePulls(connection, whole.name, new Map(records));
   if (flags.isSet("--push")) {

@@ -15,6 +15,7 @@ import { FlagReader } from "../flag-reader.js";
 import type { Invocation } from "../invocation.js";
 import { printWarnings } from "../render/warnings.js";
 import { readOrRefuse } from "../stack/files.js";
+import type { ComposeProject } from "./project.js";
 import { addServicesFlags, readProject } from "./project-flags.js";
 import { selectServices, withProfilesOf } from "./selection.js";
 import { showSourcesOfImages, withStoredVariables } from "./stored-variables.js";
@@ -26,7 +27,7 @@ export interface ImageProject {
   /** The services that the command is about. */
   readonly chosen: Stack;
   readonly live: readonly Service[];
-  readonly request: StackRequest;
+  readonly request: ComposeProject;
 }
 
 export function addImageProjectFlags(command: Command): Command {

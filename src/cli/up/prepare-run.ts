@@ -1,18 +1,29 @@
-/** Prepares `tsctl run` for a service of the project's files, by the stages of `up`. The service itself is not written. */
+/** Prepares `tsctl run` for a service of the project's files, by the stages of `up`. No deployed service changes. */
+
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { HoldInProjectRequest } from "../../api/generated/tswarm/v1/one_off.js";
+import type { StackRecord } from "../../api/generated/tswarm/v1/stack_records.js";
 import { meaningConflict } from "../../model/stacks/compose-meaning.js";
-import { modeBeforeStop, stoppedSpec } from "../../model/stacks/handover-stop.js";
+import { stoppedSpec } from "../../model/stacks/handover-stop.js";
+import { volumeName } from "../../model/stacks/project-volumes.js";
+import { EMPTY_VOLUMES_FLAG } from "../../model/stacks/releases.js";
+import { overlaps } from "../../model/volumes/volume-directories.js";
+import { mountsOf } from "../../model/workload.js";
 import type { Connection } from "../../operations/connection.js";
 import { ClientError } from "../../operations/failure.js";
-import { listServices, serviceName } from "../../operations/objects.js";
+import { listSecrets, listServices, serviceName } from "../../operations/objects.js";
 import { deploymentOfFiles } from "../../rollout/plan/deployment-plan.js";
 import { nameOf } from "../../rollout/plan/live-stack.js";
-import { versionsOf } from "../../rollout/plan/payload-versions.js";
-import { readStackView } from "../../rollout/progress/stack-view.js";
-import type { Stack, StackService } from "../../rollout/stack.js";
+import { routeSecrets, versionsOf } from "../../rollout/plan/payload-versions.js";
+import { STACK_LABEL, type Stack, type StackService } from "../../rollout/stack.js";
 import { readStackFiles } from "../../stacks/compose/request.js";
 import { ComposeWarnings } from "../../stacks/compose/warnings.js";
+import { imageOf } from "../../stacks/deploy/built-names.js";
 import { createObjects } from "../../stacks/deploy/create-objects.js";
+import { checkoutId } from "../../stacks/project/checkout.js";
+import { OWNERS_FLAG } from "../../stacks/project/owners.js";
+import type { RunImage } from "../../stacks/project/run-images.js";
 import { CommandError, ExitCode } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Invocation } from "../invocation.js";
@@ -23,10 +34,14 @@ import { originOf } from "../stack/release-origin.js";
 import { withCurrentPlan } from "../stack/run-deployment.js";
 import { findProject } from "./project.js";
 import { UNFINISHED_TAKEOVER } from "./project-services.js";
-import { findView, isRunning, startDependencies } from "./run-dependencies.js";
+import { startDependencies } from "./run-dependencies.js";
+import { findRunImages, runImageText, withRunImage } from "./run-images.js";
 import { payloadsOf, selectServices, withJoinedVolumes } from "./selection.js";
 import type { Takeover } from "./takeover.js";
 import { up } from "./up.js";
+
+/** These flags decide what becomes of a mounted path, and the decision lasts. */
+const PATH_FLAGS = ["--follow", "--keep", "--copy-once", "--start-empty", OWNERS_FLAG, EMPTY_VOLUMES_FLAG];
 
 /** The settings of a one-off task. */
 export type RunTarget = Pick<HoldInProjectRequest, "serviceId" | "spec" | "resolve">;
@@ -50,7 +65,7 @@ export async function isInProject({ connect, terminal }: Invocation, name: strin
   return !services.some((one) => serviceName(one) === name) && !meaningConflict(stack, true, services);
 }
 
-/** Builds, creates what the task needs, and starts its dependencies. @returns undefined after Ctrl-C @throws ClientError */
+/** Creates what the task needs, and starts its dependencies. @returns undefined after Ctrl-C @throws ClientError */
 export async function prepareRun(given: Invocation, key: string): Promise<RunTarget | undefined> {
   const run = new OneOffRun(key, new FlagReader(given.flags));
   // Standard output is the command's alone.
@@ -64,14 +79,15 @@ class OneOffRun {
   target: RunTarget | undefined;
   /** The service and all that it depends on. */
   #needed: readonly StackService[] = [];
+  #images: ReadonlyMap<string, RunImage> = new Map();
 
   constructor(
     private readonly key: string,
     private readonly flags: FlagReader,
   ) {}
 
-  /** Keeps the service, and those of its dependencies that do not run. @throws CommandError */
-  async select(connection: Connection, whole: Stack, { plan }: Takeover): Promise<Stack> {
+  /** Keeps the service, and those of its dependencies that are not deployed. @throws ClientError */
+  async select(connection: Connection, whole: Stack, { plan }: Takeover, directory: string): Promise<Stack> {
     if (plan?.isBegun) throw new CommandError(`nothing was changed: ${UNFINISHED_TAKEOVER}`);
     if (plan) {
       throw new CommandError(
@@ -80,60 +96,93 @@ class OneOffRun {
     }
     const needed = selectServices(whole, [this.key], this.flags);
     this.#needed = needed.services;
-    const view = await readStackView(connection, whole.name);
-    const viewOf = (one: StackService) => findView(view, nameOf(one));
-    const idle = needed.services.filter((one) => one.name === this.key || !isRunning(viewOf(one)));
-    const names = idle.map(({ name }) => name);
-    const stack = selectServices(needed, names, new FlagReader({ deps: false }));
-    const adjusted = (one: StackService): StackService => {
-      if (one.name === this.key) return withoutPorts(one);
-      const spec = viewOf(one)?.service.spec;
-      const mode = spec && modeBeforeStop(spec);
-      return mode?.$case === "replicated" && mode.value.replicas === 0 ? { ...one, hasReplicas: true } : one;
-    };
-    return { ...stack, services: withJoinedVolumes(stack.services.map(adjusted), whole) };
+    const deployed = await listServices(connection, { labels: { [STACK_LABEL]: whole.name } });
+    const choice = { checkoutId: checkoutId(directory), rebuilds: this.flags.isSet("--build") };
+    this.#images = await findRunImages(connection, whole, deployed, choice);
+    const missing = needed.services.filter((one) => !deployed.some((other) => nameOf(other) === nameOf(one)));
+    const names = [this.key, ...missing.map(({ name }) => name)];
+    const stack = this.#withImages(selectServices(needed, names, new FlagReader({ deps: false })));
+    const services = stack.services.map((one) => (one.name === this.key ? withoutPorts(one) : one));
+    const secrets = await withSecretsOfRoutes(connection, stack, deployed);
+    return { ...stack, secrets, services: withJoinedVolumes(services, whole) };
   }
 
   readonly deploy = async (
     { given, invocation, settings, source, earlierBuilds }: DeploymentCommand,
     connection: Connection,
-    stack: LoadedStack,
+    loaded: LoadedStack,
     { builds, beforeChanges, basis, checkout, edits = [] }: DeploymentStages,
   ): Promise<number> => {
-    const { key } = this;
-    const built = builds
-      ? await (await import("../stack/build.js")).buildStack(
-          invocation,
-          connection,
-          stack,
-          given.terminal,
-          earlierBuilds,
-        )
-      : undefined;
-    const display = new StackDisplay(invocation, this.flags.isSet("--quiet"));
+    const { key, flags } = this;
+    const stack = this.#withImages(loaded);
+    const build = builds ? await import("../stack/build.js") : undefined;
+    const built = await build?.buildStack(invocation, connection, stack, given.terminal, earlierBuilds);
+    const display = new StackDisplay(invocation, flags.isSet("--quiet"));
     return withCurrentPlan(stack.name, display, async () => {
       await basis.check();
       const { plan, live } = await planStack(invocation, connection, stack, built);
-      const written = { ...plan, services: plan.services.filter(({ wanted }) => wanted.name !== key) };
+      const own = plan.services.find(({ wanted }) => wanted.name === key)!;
+      const written = { ...plan, services: plan.services.filter((one) => one !== own) };
+      // A dependency that another client has deployed meanwhile is no longer this command's to write.
+      if (written.services.some((one) => one.live))
+        throw new CommandError(`another command has just deployed ${stack.name}; run this command again`);
       await checkout.confirm(live);
-      if (!display.hasBegun) await beforeChanges?.(written);
-      // The task mounts its paths also if no deployment is submitted.
-      await basis.storeNow(() => basis.planWith([checkout.edits, ...edits]).record!.begun!);
+      const begun = basis.planWith([checkout.edits, ...edits]).record!.begun!;
+      const deploys = written.services.length > 0;
+      const placesData =
+        mountsNewPath(stack.name, own.wanted.spec, basis.record, begun) ||
+        Object.keys(stack.pins?.nodeIds ?? {}).length > 0 ||
+        PATH_FLAGS.some((flag) => flags.has(flag));
+      if (deploys || placesData) {
+        if (!display.hasBegun) await beforeChanges?.(written);
+        await basis.storeNow((record) => (deploys ? begun : { ...record, paths: begun.paths }));
+      }
       display.hasBegun = true;
       const used = plan.services.flatMap(({ wanted }) => payloadsOf(wanted));
-      // A new version of a secret that only a route names would take effect at once.
       const payloads = plan.payloads.filter(
-        ({ fileName, spec }) => used.includes(fileName) || versionsOf(spec, live.secrets, stack.name).length === 0,
+        ({ action, fileName, earlier }) => action === "create" && (used.includes(fileName) || earlier.length === 0),
       );
-      await createObjects(connection, { ...plan, payloads }, (change) => display.did(change));
+      await createObjects(connection, { ...plan, attachable: [], payloads }, (change) => display.did(change));
       const origin = originOf(written, source, built !== undefined);
       const files = deploymentOfFiles(plan, live, [...display.changes], { ...settings, origin });
-      const { name, before, spec, resolve } = files.services.find((one) => one.key === key)!;
-      this.target = { serviceId: before?.id ?? "", spec: spec ?? before!.spec, resolve };
+      const { name, before, spec = before!.spec, resolve } = files.services.find((one) => one.key === key)!;
+      this.target = { serviceId: before?.id ?? "", spec, resolve };
+      if (imageOf({ spec })) display.tell(runImageText(own.wanted, imageOf({ spec }), this.#images.get(key)));
       const planned = { ...files, skipped: [...(stack.inactive ?? []), name] };
       return startDependencies(invocation, connection, display, { planned, needed: this.#needed, key });
     });
   };
+
+  #withImages<Given extends Stack>(stack: Given): Given {
+    return { ...stack, services: stack.services.map((one) => withRunImage(one, this.#images.get(one.name))) };
+  }
+}
+
+/**
+ * Keeps the deployed content of the secrets that a route names, since the route would use a new version at once. A
+ * specification without data stands for that content.
+ */
+async function withSecretsOfRoutes(
+  connection: Connection,
+  stack: Stack,
+  deployed: readonly Service[],
+): Promise<Stack["secrets"]> {
+  const names = deployed.flatMap(({ spec }) => routeSecrets(stack.name, spec!));
+  const live = names.length > 0 ? await listSecrets(connection) : [];
+  return stack.secrets.map((spec) => {
+    const newest = names.includes(nameOf({ spec })) && versionsOf(spec, live, stack.name).at(-1)?.spec;
+    return newest ? { ...spec, templating: newest.templating, data: Buffer.alloc(0) } : spec;
+  });
+}
+
+/** Whether the task is the first to keep data at a path of the project. The next `up` must find that data. */
+function mountsNewPath(stack: string, spec: ServiceSpec, before: StackRecord, after: StackRecord): boolean {
+  const added = after.paths?.paths.filter(({ name }) => !before.paths?.paths.some((one) => one.name === name)) ?? [];
+  return added.some(({ name, inPlace }) =>
+    mountsOf(spec).some(({ source }) =>
+      inPlace ? overlaps(source, inPlace.source) : source === volumeName(stack, name),
+    ),
+  );
 }
 
 /** A one-off task publishes nothing, so a port that is taken is no obstacle. */

@@ -4,7 +4,7 @@ import { type Connection, hasStatus } from "../../operations/connection.js";
 import { listServices } from "../../operations/objects.js";
 import { Status } from "../../operations/rpc-status.js";
 import { readLiveObjects } from "../../rollout/plan/live-stack.js";
-import type { StackPlan } from "../../rollout/plan/plan.js";
+import { changesAnything, type StackPlan } from "../../rollout/plan/plan.js";
 import { STACK_LABEL, type Stack } from "../../rollout/stack.js";
 import { shortList } from "../../stacks/compose/warnings.js";
 import { checkMeaning } from "../../stacks/deploy/preconditions.js";
@@ -57,7 +57,7 @@ import { aroundTakeover, withTakeoverSettings } from "./takeover-run.js";
 
 /** The two stages that `tsctl run` replaces. */
 interface RunStages {
-  select(connection: Connection, whole: Stack, takeover: Takeover): Promise<Stack>;
+  select(connection: Connection, whole: Stack, takeover: Takeover, directory: string): Promise<Stack>;
   readonly deploy: typeof deployLoaded;
 }
 
@@ -112,7 +112,9 @@ async function upOnce(
   const overlaps = await planOverlaps(given, connection, await hosts.place(placed), takeover);
   const whole: Stack = await withTakeoverObstacles(invocation, connection, takeover, overlaps.stack);
 
-  const named = own ? await own.select(connection, whole, takeover) : selectForUp(whole, given.args, flags);
+  const named = own
+    ? await own.select(connection, whole, takeover, project.projectDirectory)
+    : selectForUp(whole, given.args, flags);
   const live = await readLiveObjects(connection, named);
   await checkStackFeatures(connection, named, live);
   const scaled = withScaledToZero(given, withScales(named, flags), live);
@@ -140,7 +142,9 @@ async function upOnce(
   };
   const plan = await refuseObstacles(invocation, connection, stack, live);
   kept.check(plan);
-  folder.show(volumes.lines);
+  // Unless the user is about to decide, the paths are listed only with a change.
+  const isPreview = flags.isSet("--dry-run") || takeover.plan !== undefined;
+  if (isPreview) folder.show(volumes.lines);
   sources.show();
   showOtherSources(given, stored, usedNames);
   showAbsentSecrets(given, stack);
@@ -170,6 +174,7 @@ async function upOnce(
     builds: stack.services.some(({ build }) => build),
     // Only after the builds is it known which tasks are replaced.
     async beforeChanges(planned) {
+      if (!isPreview && changesAnything(planned)) folder.show(volumes.lines);
       if (!flags.isSet("--drop-image-volumes")) await refuseReplacement(connection, stack.name, replacedBy(planned));
       showChangedValues(given, checkout.values, planned);
       overlaps.show(planned);

@@ -1,6 +1,4 @@
 /** Asks the leader which of a checkout's secrets and variables somebody else has replaced. */
-import { statSync } from "node:fs";
-import { hostname } from "node:os";
 import {
   type CompareValuesResponse,
   ProjectValue_Kind as Kind,
@@ -14,7 +12,7 @@ import { Status } from "../../operations/rpc-status.js";
 import { shortDigest } from "../../rollout/plan/service-values.js";
 import type { Stack } from "../../rollout/stack.js";
 import { withValue } from "../deploy/variable-uses.js";
-import type { Checkout } from "../project/checkout.js";
+import { type Checkout, checkoutId } from "../project/checkout.js";
 import { changedBy, type OutdatedValue } from "./compare.js";
 import type { CheckoutRequest } from "./former-files.js";
 import { type Intent, readSettings } from "./settings.js";
@@ -89,11 +87,8 @@ export async function outdatedInFile(
   });
 }
 
-/** A new clone at the same path is another checkout, and so is that of a machine with the same name. */
 function valuesOfCheckout(project: string, { directory }: Checkout, values: ProjectValue[]): ValuesOfCheckout {
-  const inode = statSync(directory, { throwIfNoEntry: false })?.ino;
-  const checkout = shortDigest(JSON.stringify([hostname(), directory, inode]));
-  return { project, checkout, values, clientLevel: OWN_LEVEL };
+  return { project, checkout: checkoutId(directory), values, clientLevel: OWN_LEVEL };
 }
 
 /** A leader that runs Docker keeps no history, and a client without full access can change no value. */

@@ -10,13 +10,16 @@ import {
   readlinkSync,
   readSync,
   realpathSync,
+  statSync,
 } from "node:fs";
+import { hostname } from "node:os";
 import { posix } from "node:path";
 import { attempt } from "../../async/attempt.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { SKIPPED_NAMES } from "../../model/stacks/project-files.js";
 import { type ProjectFile, parentOf } from "../../model/stacks/project-files-archive.js";
 import { bytesOfPath, pathFromBytes } from "../../model/text/file-names.js";
+import { shortDigest } from "../../rollout/plan/service-values.js";
 import type { PathRoots } from "./names.js";
 
 export interface CheckoutEntry {
@@ -63,6 +66,12 @@ export function openCheckout(directory: string, env: Environment): Checkout {
     read: ({ path, kind }) =>
       attempt(() => (kind === "link" ? readlinkSync(bytesOfPath(path), "buffer") : readFileSync(bytesOfPath(path)))),
   };
+}
+
+/** A new clone at the same path is another checkout, and so is that of a machine with the same name. */
+export function checkoutId(directory: string): string {
+  const path = real(directory);
+  return shortDigest(JSON.stringify([hostname(), path, statSync(path, { throwIfNoEntry: false })?.ino]));
 }
 
 /** The native call also corrects the case of names on macOS. */
