@@ -2,14 +2,10 @@
 
 import { isDeepStrictEqual } from "node:util";
 import type { Command } from "commander";
-import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { EMPTY_VOLUMES_FLAG } from "../../model/stacks/releases.js";
-import { DECISIONS, type PathDecision, type RecordEdit, type RecordEdits } from "../../model/stacks/stack-record.js";
+import { DECISIONS, type PathDecision, type RecordEdit } from "../../model/stacks/stack-record.js";
 import { quote } from "../../model/text/shell-quote.js";
-import type { Connection } from "../../operations/connection.js";
-import { unlessFailed } from "../../operations/failure.js";
-import { findNode, SELF } from "../../operations/objects.js";
 import type { Stack } from "../../rollout/stack.js";
 import { type Checkout, openCheckout } from "../../stacks/project/checkout.js";
 import { withComparisons } from "../../stacks/project/conflicts.js";
@@ -22,37 +18,18 @@ import { observeCluster } from "../../stacks/project/observe.js";
 import { OWNERS_FLAG } from "../../stacks/project/owners.js";
 import type { PathQuestion } from "../../stacks/project/path-stores.js";
 import { findUses } from "../../stacks/project/path-uses.js";
-import { type FolderOnNode, type FolderPlan, planFolder } from "../../stacks/project/plan.js";
+import { planFolder } from "../../stacks/project/plan.js";
 import { repeated } from "../command-maker.js";
 import { CommandError, UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import type { Invocation } from "../invocation.js";
 import { printNotes } from "../render/notes.js";
 import { visible } from "../render/table.js";
-import { isThisNode } from "../settings.js";
 import { markAnswers } from "../short-help.js";
-import type { PlanBasis } from "../stack/plan-basis.js";
 import { Answers } from "../volume/restore-questions.js";
-
-export interface FolderContext {
-  readonly invocation: Invocation;
-  readonly connection: Connection;
-  readonly basis: PlanBasis;
-  readonly directory: string;
-  readonly stackServices: readonly Service[];
-  readonly inPlace?: FolderOnNode | undefined;
-}
-
-export interface ProjectFolder {
-  readonly stack: Stack;
-  /** The directories and files that {@link prepareNodes} pins. */
-  readonly pins: FolderPlan["pins"];
-  /** Prints what becomes of each path. @param later lines of later stages, which replace those of the same path */
-  show(later?: readonly PathLine[]): void;
-  readonly edits: RecordEdits;
-  /** Pins what stays in place, and replaces the files that --follow names. It has to come before the services are written. */
-  prepareNodes(): Promise<void>;
-}
+import type { ProjectFacts } from "./observe.js";
+import type { StageResult } from "./stage.js";
+import { folderOnNode } from "./takeover.js";
 
 const MEANINGS: Readonly<Record<PathDecision, string>> = {
   follow: "follow it: send your copy again at each deployment (for configuration or code)",
@@ -95,21 +72,23 @@ export function addFolderFlags(command: Command): void {
   markAnswers(command, "--follow", "--keep", "--copy-once", "--start-empty", OWNERS_FLAG, EMPTY_VOLUMES_FLAG);
 }
 
-/** Changes nothing in the cluster. @throws CommandError */
-export async function withProjectFolder(loaded: Stack, context: FolderContext): Promise<ProjectFolder> {
-  const { invocation, connection, basis, directory, inPlace } = context;
+/** @throws CommandError */
+export async function planProjectFolder(loaded: Stack, context: ProjectFacts): Promise<StageResult> {
+  const { invocation, connection, basis } = context;
+  const directory = context.stored.project.projectDirectory;
+  const inPlace = folderOnNode(context.takeover);
   const { terminal, settings, flags } = invocation;
   const checkout = openCheckout(directory, terminal.env);
   const { decisions, keeps } = readDecisions(new FlagReader(flags), checkout);
-  const earlier = await readEarlier(connection, basis.record, context.stackServices);
+  const earlier = await readEarlier(connection, basis.record, context.deployed);
   const { uses, obstacles } = findUses(loaded, checkout, directory, precedentOf(earlier, inPlace));
   const takesOwners = flags.takeOwners === true;
   const hasFiles = uses.length > 0 || Boolean(loaded.payloadSources?.length) || takesOwners;
-  const own = hasFiles && isThisNode(settings.socket) ? await unlessFailed(findNode(connection, SELF)) : undefined;
-  const found = await observeCluster(connection, loaded, uses, { inPlace, ownNodeId: own?.id }, earlier);
+  const ownNodeId = hasFiles ? context.ownNodeId : undefined;
+  const found = await observeCluster(connection, loaded, uses, { inPlace, ownNodeId }, earlier);
   const facts = flags.allowEmptyVolumes ? withoutGone(found) : found;
   const given = { ...loaded, obstacles: [...(loaded.obstacles ?? []), ...obstacles] };
-  const project = { checkout, facts, uses, decisions, keeps, ownNodeId: own?.id, inPlace, takesOwners };
+  const project = { checkout, facts, uses, decisions, keeps, ownNodeId, inPlace, takesOwners };
   let plan = planFolder(given, project);
   if (plan.questions.length > 0 && terminal.input.isTerminal && !plan.stack.obstacles?.length) {
     const answers = new Answers(terminal);
@@ -122,11 +101,7 @@ export async function withProjectFolder(loaded: Stack, context: FolderContext): 
   return {
     stack: { ...stack, obstacles: [...(stack.obstacles ?? []), ...plan.questions.map(refusalOf)] },
     pins: plan.pins,
-    show(later = []) {
-      const text = pathsText([...lines.filter(([path]) => !later.some(([other]) => other === path)), ...later]);
-      if (flags.dryRun === true && settings.format !== "json") terminal.write(text);
-      else if (flags.quiet !== true) terminal.writeError(text);
-    },
+    paths: lines,
     edits: { atBegin: withPaths, isRequired: true },
     async prepareNodes() {
       const gone = flags.allowEmptyVolumes ? goneVolumes(found) : [];
@@ -188,6 +163,16 @@ const PURPOSES: Readonly<Record<PathDecision, string>> = {
 function refusalOf({ name, reason, choices }: PathQuestion): string {
   const offers = choices.map((one) => `to ${PURPOSES[one]}, add --${one} ${quote(name)}`);
   return `${name} ${reason}; ${offers.join("; ")}`;
+}
+
+/** Prints what becomes of each path. @param stages their lines, which replace the earlier ones for the same path */
+export function showPaths({ terminal, settings, flags }: Invocation, stages: readonly (readonly PathLine[])[]): void {
+  const lines = stages.reduce(
+    (earlier, later) => [...earlier.filter(([path]) => !later.some(([other]) => other === path)), ...later],
+    [],
+  );
+  if (flags.dryRun === true && settings.format !== "json") terminal.write(pathsText(lines));
+  else if (flags.quiet !== true) terminal.writeError(pathsText(lines));
 }
 
 function pathsText(lines: readonly PathLine[]): string {

@@ -1,27 +1,21 @@
 /** Applies `up --no-recreate`: a service that exists keeps its specification. It is only started and scaled. */
+
 import { withoutStop } from "../../model/stacks/user-stop.js";
 import { Refusal } from "../../rollout/checks/refusal.js";
-import { type LiveObjects, nameOf } from "../../rollout/plan/live-stack.js";
-import type { ServicePlan, StackPlan } from "../../rollout/plan/plan.js";
+import { nameOf } from "../../rollout/plan/live-stack.js";
+import type { ServicePlan } from "../../rollout/plan/plan.js";
 import { replacesTasks } from "../../rollout/plan/service-change.js";
 import type { Stack, StackService } from "../../rollout/stack.js";
 import { shortList } from "../../stacks/compose/warnings.js";
-import type { FlagReader } from "../flag-reader.js";
+import { FlagReader } from "../flag-reader.js";
 import { payloadsOf } from "./selection.js";
+import type { SelectionFacts, StageResult } from "./stage.js";
 
 const PAYLOAD_FIELD = /^(secret|config) (.+)$/;
 
-export interface KeptServices {
-  /** The stack without them, for the stages that choose images and files. */
-  readonly others: Stack;
-  /** Adds them again, as they are deployed. */
-  addTo(others: Stack): Stack;
-  /** @throws ClientError if the plan replaces their tasks all the same */
-  check(plan: StackPlan): void;
-}
-
-export function keepExisting(stack: Stack, live: LiveObjects, flags: FlagReader): KeptServices {
-  if (!flags.has("--no-recreate")) return { others: stack, addTo: (others) => others, check: () => {} };
+/** Keeps the existing services from the later stages, which choose images and files, and adds them again at the end. */
+export function keepExisting(stack: Stack, { given, live }: SelectionFacts): StageResult {
+  if (!new FlagReader(given.flags).has("--no-recreate")) return { stack };
   const kept = stack.services.flatMap((service): StackService | [] => {
     const deployed = live.services.find((one) => nameOf(one) === nameOf(service))?.spec;
     if (!deployed) return [];
@@ -39,13 +33,13 @@ export function keepExisting(stack: Stack, live: LiveObjects, flags: FlagReader)
   const ofKept = stack.services.filter((one) => !services.includes(one)).flatMap(payloadsOf);
   const isWanted = (name: string): boolean => needed.includes(name) || !ofKept.includes(name);
   return {
-    others: {
+    stack: {
       ...stack,
       services,
       secrets: stack.secrets.filter((spec) => isWanted(nameOf({ spec }))),
       configs: stack.configs.filter((spec) => isWanted(nameOf({ spec }))),
     },
-    addTo: (others) => ({ ...others, services: [...kept, ...others.services] }),
+    finish: (others) => ({ ...others, services: [...kept, ...others.services] }),
     check(plan) {
       const added = plan.services.flatMap(({ live: present, wanted }) => (present ? [] : wanted.name));
       const texts = plan.services.flatMap((one) =>

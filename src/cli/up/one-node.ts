@@ -4,39 +4,22 @@ import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
 import { directoryOf } from "../../model/volumes/volume-directories.js";
 import type { Connection } from "../../operations/connection.js";
-import { unlessFailed } from "../../operations/failure.js";
 import { askEachNode } from "../../operations/nodes/ask-each-node.js";
-import { findNode, listNetworks, listNodes, listServices, SELF } from "../../operations/objects.js";
 import { ASK_TIMEOUT_MS } from "../../operations/volumes/left-data-warnings.js";
 import { listPins } from "../../operations/volumes/pins.js";
 import type { Stack } from "../../rollout/stack.js";
 import { findWatcher, planOneNode } from "../../stacks/project/one-node.js";
 import { pinnedVolumes } from "../../stacks/takeover/plan.js";
-import type { Invocation } from "../invocation.js";
-import { printNotes } from "../render/notes.js";
-import { printWarnings } from "../render/warnings.js";
-import { isThisNode } from "../settings.js";
+import type { ProjectFacts } from "./observe.js";
+import type { StageResult } from "./stage.js";
 
-/**
- * Changes nothing in the cluster.
- * @param invocation one whose warnings --strict does not count: the service may need only the cluster's API
- * @param stack with its final mounts
- */
-export async function onOneNode(
-  { settings, terminal, flags }: Invocation,
-  connection: Connection,
-  stack: Stack,
-): Promise<Stack> {
-  const [services, networks] = await Promise.all([listServices(connection), listNetworks(connection)]);
+export async function keepOnOneNode(stack: Stack, facts: ProjectFacts): Promise<StageResult> {
+  const { connection, services, networks, nodes, ownNodeId } = facts;
   const watcher = findWatcher(stack, services, networks);
-  if (!watcher) return stack;
-  const nodes = await listNodes(connection);
-  const own = isThisNode(settings.socket) ? await unlessFailed(findNode(connection, SELF)) : undefined;
+  if (!watcher) return { stack };
   const copies = await findCopies(connection, nodes, pinnedVolumes([...stack.services, watcher]));
-  const plan = planOneNode(stack, watcher, { nodes, services, copies, ownNodeId: own?.id });
-  if (plan.line && !flags.quiet) printNotes(terminal, [plan.line]);
-  if (plan.warning) printWarnings(terminal, [plan.warning]);
-  return plan.stack;
+  const plan = planOneNode(stack, watcher, { nodes, services, copies, ownNodeId });
+  return { stack: plan.stack, notes: plan.line ? [plan.line] : [], warnings: plan.warning ? [plan.warning] : [] };
 }
 
 /** A volume without a pin is on the nodes that have one of its name. */

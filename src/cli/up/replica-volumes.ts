@@ -1,62 +1,40 @@
 /** The stage of `tsctl up` that gives replicas volumes for the VOLUMEs of their images, and implements `up -V`. */
-import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { type Mount, UpdateConfig_UpdateOrder as Order } from "../../api/generated/docker/swarmkit/v1/types.js";
-import type { StackRecord } from "../../api/generated/tswarm/v1/stack_records.js";
 import { mapConcurrently } from "../../async/map-concurrently.js";
 import { shortReference } from "../../model/images/image-reference.js";
 import { ownerName } from "../../model/sidecars.js";
 import { withDeployedVolumes } from "../../model/stacks/stack-record.js";
 import { lastingMounts } from "../../model/volumes/image-volumes.js";
 import { containerOf, mountsOf } from "../../model/workload.js";
-import type { Connection } from "../../operations/connection.js";
 import type { ServicePlan, StackPlan } from "../../rollout/plan/plan.js";
 import { replacesTasks } from "../../rollout/plan/service-change.js";
 import type { Stack } from "../../rollout/stack.js";
 import type { PathLine } from "../../stacks/project/mount-edits.js";
 import { takesImageVolumes, withEarlierVolumes, withImageVolumes } from "../../stacks/project/replica-volumes.js";
 import { CommandError } from "../failure.js";
-import type { Invocation } from "../invocation.js";
 import { visible } from "../render/table.js";
 import { printWarnings } from "../render/warnings.js";
 import { findDeclaredVolumes, type Unknown } from "./declared-volumes.js";
 import { SERVICES_AT_ONCE } from "./find-images.js";
-import type { Takeover } from "./takeover.js";
+import type { ProjectFacts } from "./observe.js";
+import type { StageResult } from "./stage.js";
 
-export interface ReplicaVolumes {
-  /** With the volumes that the services have had so far. */
-  readonly stack: Stack;
-  /** Names these volumes in the plan. */
-  readonly lines: readonly PathLine[];
-  /** Returns the specifications whose volumes change with their images. */
-  afterImages(draft: StackPlan): Promise<ReadonlyMap<string, ServiceSpec>>;
-}
-
-/**
- * Changes nothing in the cluster.
- * @param invocation one whose warnings --strict does not count
- * @param given with the final mounts of its files
- * @throws ClientError
- */
-export async function withReplicaVolumes(
-  invocation: Invocation,
-  connection: Connection,
-  given: Stack,
-  record: StackRecord,
-  deployed: readonly Service[],
-  takeover: Takeover,
-): Promise<ReplicaVolumes> {
+/** Gives the services the volumes that they have had so far, and later those that their new images need. @throws ClientError */
+export function planReplicaVolumes(given: Stack, project: ProjectFacts): StageResult {
+  const { given: invocation, connection, basis, deployed, takeover } = project;
   const { terminal, flags, args } = invocation;
   if (flags.renewAnonVolumes && takeover.plan)
     throw new CommandError(
       "nothing was changed: a takeover from docker compose keeps the volumes of the containers, so -V cannot renew them; leave out -V",
     );
   const chosen = args.length > 0 ? args : given.services.map(({ name }) => name);
-  const { replicaVolumes } = withDeployedVolumes(record, deployed);
+  const { replicaVolumes } = withDeployedVolumes(basis.record, deployed);
   const earlier = new Map(Object.entries(replicaVolumes).map(([name, { mounts }]) => [name, mounts]));
   const facts = { stack: given, earlier, renewed: flags.renewAnonVolumes ? chosen : [], nowMs: Date.now() };
   const services = given.services.map((one) => withEarlierVolumes(one, facts));
-  const lines = services.flatMap(({ name, spec }) =>
+  const paths = services.flatMap(({ name, spec }) =>
     lastingMounts(spec).map(({ target, source }): PathLine => [`${name}:${target}`, `volume ${source}`]),
   );
   // The plan is made again if another deployment comes between.
@@ -95,7 +73,7 @@ export async function withReplicaVolumes(
     return specs;
   }
 
-  return { stack: { ...given, services }, lines, afterImages };
+  return { stack: { ...given, services }, paths, afterImages };
 }
 
 function addedText(name: string, added: readonly Mount[]): string {

@@ -1,4 +1,5 @@
 /** Looks for the project's containers of `docker compose`, and offers to take them over. It changes nothing. */
+
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { shortReference } from "../../model/images/image-reference.js";
 import { ANONYMOUS_NAME } from "../../model/volumes/unpinned-data.js";
@@ -6,10 +7,10 @@ import { cleanPath } from "../../model/volumes/volume-directories.js";
 import { containerOf } from "../../model/workload.js";
 import type { Connection } from "../../operations/connection.js";
 import { chooseByName, findByNames } from "../../operations/image/short-names.js";
-import { listNetworks, listNodes, networkName } from "../../operations/objects.js";
+import { listNodes, networkName } from "../../operations/objects.js";
 import { listPins } from "../../operations/volumes/pins.js";
 import type { Stack } from "../../rollout/stack.js";
-import type { FolderOnNode, FolderPlan } from "../../stacks/project/plan.js";
+import type { FolderOnNode } from "../../stacks/project/plan.js";
 import {
   networkLines,
   subnetsOf,
@@ -33,6 +34,8 @@ import { confirmOnTerminal } from "../hosts/confirm.js";
 import type { Invocation } from "../invocation.js";
 import { visible } from "../render/table.js";
 import { printWarnings } from "../render/warnings.js";
+import type { ProjectFacts } from "./observe.js";
+import type { StageResult } from "./stage.js";
 
 export interface Takeover {
   /** The stack with the images and anonymous volumes of the containers, also those of an earlier takeover. */
@@ -100,16 +103,11 @@ export function folderOnNode({ plan }: Takeover): FolderOnNode | undefined {
   return { nodeId: plan.nodeId, directory: plan.directory, sourceOf, mounted };
 }
 
-/** Lists the pins that a takeover makes before it stops the containers. @param stack with its final mounts */
-export function takeoverPins({ plan }: Takeover, stack: Stack): FolderPlan["pins"] {
-  return plan ? pinnedVolumes(stack.services).map((name) => ({ name, nodeId: plan.nodeId })) : [];
-}
-
 /** Keeps the subnets that Docker had chosen, also after `down`, and looks for bridges that are named as external. */
-async function withNetworks(connection: Connection, { plan, stored, found }: Takeover, stack: Stack): Promise<Stack> {
+async function withNetworks(stack: Stack, { connection, networks, nodes, takeover }: ProjectFacts): Promise<Stack> {
+  const { plan, stored, found } = takeover;
   const subnets = found && stored?.record.subnets?.byNetwork;
   if (!plan && !subnets && stack.external.networks.length === 0) return stack;
-  const [networks, nodes] = await Promise.all([listNetworks(connection), listNodes(connection)]);
   const isMissing = stack.external.networks.some((name) => !networks.some((one) => networkName(one) === name));
   const facts = {
     networks,
@@ -123,18 +121,15 @@ async function withNetworks(connection: Connection, { plan, stored, found }: Tak
   return withSubnets(shared, Object.fromEntries(open), stored?.record.nodeId ?? "", facts);
 }
 
-/** @param given with its final mounts */
-export async function withTakeoverObstacles(
-  { flags, args, terminal }: Invocation,
-  connection: Connection,
-  takeover: Takeover,
-  given: Stack,
-): Promise<Stack> {
-  const { plan } = takeover;
-  const stack = await withNetworks(connection, takeover, given);
-  if (!plan) return stack;
+/** The stage that gives a stack the networks of its containers, and lists the obstacles of a takeover. */
+export async function checkTakeover(given: Stack, facts: ProjectFacts): Promise<StageResult> {
+  const { connection, nodes } = facts;
+  const { flags, args, terminal } = facts.invocation;
+  const { plan } = facts.takeover;
+  const stack = await withNetworks(given, facts);
+  if (!plan) return { stack };
   const obstacles = [...(stack.obstacles ?? []), ...strandedData(plan, stack, (await listPins(connection)).pins)];
-  obstacles.push(...lostHostnames(plan, stack, await listNodes(connection)));
+  obstacles.push(...lostHostnames(plan, stack, nodes));
   if (args.length > 0)
     obstacles.push("a takeover from docker compose replaces all containers; leave out the names of services");
   if (flags.detach)
@@ -150,12 +145,22 @@ export async function withTakeoverObstacles(
       `docker compose manages ${stack.name} on node ${plan.node}; add --take-over to replace its containers and keep their data; to deploy a separate copy, choose another --project-name`,
     );
   }
-  return { ...stack, obstacles };
+  return { stack: { ...stack, obstacles } };
+}
+
+/** The stage that names the pins which a takeover makes before it stops the containers, and asks for consent. */
+export function offerTakeover(stack: Stack, { invocation, takeover: { plan } }: ProjectFacts): StageResult {
+  if (!plan) return { stack };
+  return {
+    // The warnings are shown before the question.
+    stack: { ...stack, warnings: [] },
+    pins: pinnedVolumes(stack.services).map((name) => ({ name, nodeId: plan.nodeId })),
+    explain: () => confirmTakeover(invocation, plan, stack),
+  };
 }
 
 /** Shows the plan, and the stack's warnings. @throws CommandError unless the user agrees */
-export async function offerTakeover(invocation: Invocation, { plan }: Takeover, stack: Stack): Promise<void> {
-  if (!plan) return;
+async function confirmTakeover(invocation: Invocation, plan: TakeoverPlan, stack: Stack): Promise<void> {
   const { flags, terminal } = invocation;
   const asks = !(plan.isBegun || flags.takeOver || flags.dryRun);
   if (asks || !flags.quiet)

@@ -1,15 +1,13 @@
-/** Implements `tsctl up`: loads the project, passes its stack through a series of stages, and deploys it. */
+/** Implements `tsctl up`: observes the project and the cluster, plans by the stages, and submits the plan. */
 
 import { type Connection, hasStatus } from "../../operations/connection.js";
-import { listServices } from "../../operations/objects.js";
 import { Status } from "../../operations/rpc-status.js";
 import { readLiveObjects } from "../../rollout/plan/live-stack.js";
 import { changesAnything, type StackPlan } from "../../rollout/plan/plan.js";
-import { STACK_LABEL, type Stack } from "../../rollout/stack.js";
+import type { Stack } from "../../rollout/stack.js";
 import { shortList } from "../../stacks/compose/warnings.js";
-import { checkMeaning } from "../../stacks/deploy/preconditions.js";
-import { skippedStepsWarnings } from "../../stacks/project/defaults/shared-code.js";
 import { showChangedValues } from "../checkout/changed-values.js";
+import type { CheckedCheckout } from "../checkout/check.js";
 import { checkCheckout } from "../checkout/check.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
 import { CommandError, ExitCode } from "../failure.js";
@@ -22,37 +20,22 @@ import { addDeploymentFlags, beginDeployment, type DeploymentCommand, deployLoad
 import { checkStackFeatures } from "../stack/features.js";
 import { readOrRefuse } from "../stack/files.js";
 import type { LoadedStack } from "../stack/load.js";
-import { PlanBasis, withCurrentBasis } from "../stack/plan-basis.js";
-import { showAbsentSecrets, withAbsentSecrets } from "./absent-secrets.js";
-import { withAttachableNetworks } from "./attachable.js";
+import { withCurrentBasis } from "../stack/plan-basis.js";
 import { dryRun } from "./dry-run.js";
-import { addFolderFlags, withProjectFolder } from "./folder.js";
-import { HostServices } from "./host-services.js";
+import { addFolderFlags, showPaths } from "./folder.js";
 import { refuseReplacement, replacedBy } from "./image-volumes.js";
 import { upImagesOnly } from "./images-only.js";
-import { deployedVariables, loadProject } from "./load-project.js";
-import { withMissingFiles } from "./missing-files.js";
-import { keepExisting, refuseBesideKept } from "./no-recreate.js";
+import { deployedVariables } from "./load-project.js";
+import { refuseBesideKept } from "./no-recreate.js";
+import { observeProject, type ProjectFacts } from "./observe.js";
 import { refuseObstacles } from "./obstacles.js";
-import { onOneNode } from "./one-node.js";
-import { planOverlaps } from "./overlaps.js";
-import type { ComposeProject } from "./project.js";
 import { addServicesFlags, readProject } from "./project-flags.js";
-import { withPullOrBuild } from "./pull-or-build.js";
-import { readPull, withPulls } from "./pull-policy.js";
+import { readPull } from "./pull-policy.js";
 import { planRelease } from "./release.js";
-import { withReplicaVolumes } from "./replica-volumes.js";
-import { withScales } from "./scale.js";
-import { selectForUp, withProfilesOf, withScaledToZero } from "./selection.js";
-import { showOtherSources, withStoredVariables } from "./stored-variables.js";
-import {
-  findTakeover,
-  folderOnNode,
-  offerTakeover,
-  type Takeover,
-  takeoverPins,
-  withTakeoverObstacles,
-} from "./takeover.js";
+import { selectForUp, withProfilesOf } from "./selection.js";
+import { runStages, type StageResult } from "./stage.js";
+import { PROJECT_STAGES, SELECTION_STAGES } from "./stages.js";
+import type { Takeover } from "./takeover.js";
 import { aroundTakeover, withTakeoverSettings } from "./takeover-run.js";
 
 /** The two stages that `tsctl run` replaces. */
@@ -70,121 +53,101 @@ export const up = async (given: Invocation, own?: RunStages): Promise<number> =>
   const local = readOrRefuse(() => withProfilesOf(given.args, found));
   const run = await beginDeployment(asDeployment(given), local.projectDirectory);
   printWarnings(run.invocation.terminal, local.warnings);
-  return withCurrentBasis(given, () => (local.imagesOnly ? upImagesOnly(run, local) : upOnce(given, run, local, own)));
+  return withCurrentBasis(given, async () => {
+    if (local.imagesOnly) return upImagesOnly(run, local);
+    const facts = await observeProject({ given, invocation: run.invocation, isOneOff: own !== undefined }, local);
+    const planned = await planProject(facts, own);
+    return submitProject(run, facts, planned, own);
+  });
 };
 
-async function upOnce(
-  given: Invocation,
-  run: DeploymentCommand,
-  local: ComposeProject,
-  own?: RunStages,
-): Promise<number> {
-  const flags = new FlagReader(given.flags);
-  const { invocation } = run;
-  const stored = await withStoredVariables(given, { ...local, readsBuilds: !flags.has("--no-build") }, true);
-  const { project } = stored;
-  const { loaded, usedNames, content } = loadProject(stored);
-  const connection = await invocation.connect();
-  const basis = await PlanBasis.read(connection, loaded.name, stored.version);
-  const stackServices = await listServices(connection, { labels: { [STACK_LABEL]: loaded.name } });
-  checkMeaning(loaded, stackServices);
-  // A stack that exists keeps its name, since its volumes have it.
-  if (project.linkName && stackServices.length === 0 && !basis.hasRecord) {
-    throw new CommandError(
-      `the project's name is ambiguous, because you entered this folder through a symbolic link; Compose calls the project ${project.linkName}, and tsctl calls it ${loaded.name}; put COMPOSE_PROJECT_NAME=${project.linkName} into .env, or add --project-name`,
-    );
-  }
+interface PlannedProject {
+  readonly stack: LoadedStack;
+  /** The plan without resolved images. */
+  readonly draft: StackPlan;
+  readonly checkout: CheckedCheckout;
+  readonly results: readonly StageResult[];
+}
 
-  // Each stage returns the stack with its own changes and obstacles, and changes nothing in the cluster.
-  const complete = await withAbsentSecrets(connection, loaded, stackServices);
-  const takeover = await findTakeover(invocation, connection, complete, stackServices);
-  const folder = await withProjectFolder(takeover.stack, {
-    inPlace: folderOnNode(takeover),
-    invocation,
-    connection,
-    basis,
-    directory: project.projectDirectory,
-    stackServices,
-  });
-  const volumes = await withReplicaVolumes(given, connection, folder.stack, basis.record, stackServices, takeover);
-  const placed = await onOneNode(given, connection, await withAttachableNetworks(given, connection, volumes.stack));
-  const hosts = new HostServices(given, connection, takeover);
-  const overlaps = await planOverlaps(given, connection, await hosts.place(placed), takeover);
-  const whole: Stack = await withTakeoverObstacles(invocation, connection, takeover, overlaps.stack);
-
+/** Runs the stages and the checks. It changes nothing. @throws ClientError */
+async function planProject(facts: ProjectFacts, own: RunStages | undefined): Promise<PlannedProject> {
+  const { given, invocation, connection, content, basis, takeover } = facts;
+  const ofProject = await runStages(takeover.stack, facts, PROJECT_STAGES);
+  const whole = ofProject.stack;
   const named = own
-    ? await own.select(connection, whole, takeover, project.projectDirectory)
-    : selectForUp(whole, given.args, flags);
+    ? await own.select(connection, whole, takeover, facts.stored.project.projectDirectory)
+    : selectForUp(whole, given.args, new FlagReader(given.flags));
   const live = await readLiveObjects(connection, named);
   await checkStackFeatures(connection, named, live);
-  const scaled = withScaledToZero(given, withScales(named, flags), live);
-  const kept = keepExisting(scaled, live, flags);
-  const sources = await withPullOrBuild(invocation, connection, kept.others, live.services, takeover);
-  const pulls = await withPulls(invocation, connection, sources.stack, live.services, takeover.plan?.nodeId);
-  const chosen = await withMissingFiles(invocation, connection, pulls.stack, live);
+  const ofSelection = await runStages(named, { ...facts, whole, live }, SELECTION_STAGES);
+  const results = [...ofProject.results, ...ofSelection.results];
   const checkout = await checkCheckout(given, connection, {
     verb: own ? "run" : "up",
     oneOff: own && given.args[0],
     content,
     recorded: basis.record.checkout,
-    stack: chosen,
+    stack: ofSelection.stack,
     live,
   });
+  const pins = results.flatMap((one) => one.pins ?? []);
   const unread = [live];
-  const pins = [...folder.pins, ...takeoverPins(takeover, chosen)];
   const stack: LoadedStack = {
-    ...kept.addTo(chosen),
-    // A takeover shows them before it asks.
-    ...(takeover.plan && { warnings: [] }),
+    ...results.reduce((unfinished, one) => one.finish?.(unfinished) ?? unfinished, ofSelection.stack),
     pins: { nodeIds: Object.fromEntries(pins.map(({ name, nodeId }) => [name, nodeId])) },
     takeLive: () => unread.pop(),
-    afterImages: volumes.afterImages,
+    async afterImages(draft) {
+      const changes = await Promise.all(results.map((one) => one.afterImages?.(draft)));
+      return new Map(changes.flatMap((specs) => [...(specs ?? [])]));
+    },
   };
-  const plan = await refuseObstacles(invocation, connection, stack, live);
-  kept.check(plan);
+  const draft = await refuseObstacles(invocation, connection, stack, live);
+  for (const one of results) one.check?.(draft);
+  return { stack, draft, checkout, results };
+}
+
+/** Explains the plan, builds the images, creates what the services need, and has the leader deploy them. @returns the exit status */
+async function submitProject(
+  run: DeploymentCommand,
+  { given, invocation, connection, stored, usedNames, basis, takeover }: ProjectFacts,
+  { stack, draft, checkout, results }: PlannedProject,
+  own: RunStages | undefined,
+): Promise<number> {
+  const flags = new FlagReader(given.flags);
   // Unless the user is about to decide, the paths are listed only with a change.
   const isPreview = flags.isSet("--dry-run") || takeover.plan !== undefined;
-  if (isPreview) folder.show(volumes.lines);
-  sources.show();
-  showOtherSources(given, stored, usedNames);
-  showAbsentSecrets(given, stack);
-  if (!own) hosts.warn(stack);
-  await offerTakeover(invocation, takeover, chosen);
-  const release = await planRelease(
-    withTakeoverSettings(run, takeover),
-    connection,
-    stack,
-    own !== undefined || takeover.plan !== undefined,
-  );
-  if (flags.isSet("--dry-run")) showChangedValues(given, checkout.values, plan);
-  if (flags.isSet("--dry-run")) await hosts.show(stack);
-  if (flags.isSet("--dry-run")) return dryRun(release.command, connection, stack, overlaps.show);
-  warnOfOrphans(invocation, plan);
+  const paths = results.map((one) => one.paths ?? []);
+  if (isPreview) showPaths(invocation, paths);
+  for (const one of results) await one.explain?.(stack);
+  const hasOwnEnd = own !== undefined || takeover.plan !== undefined;
+  const { command, adjust } = await planRelease(withTakeoverSettings(run, takeover), connection, stack, hasOwnEnd);
+  const explainPlan = (plan: StackPlan): void => {
+    for (const one of results) one.explainPlan?.(plan);
+  };
+  if (flags.isSet("--dry-run")) {
+    showChangedValues(given, checkout.values, draft);
+    return dryRun(command, connection, stack, explainPlan);
+  }
+  warnOfOrphans(invocation, draft);
   const isFull = !own && given.args.length === 0 && !flags.has("--no-recreate");
-  const status = await (own?.deploy ?? deployLoaded)(release.command, connection, stack, {
+  const status = await (own?.deploy ?? deployLoaded)(command, connection, stack, {
     basis,
     // A takeover that fails leaves nothing of its files behind.
     checkout: takeover.plan ? { ...checkout, edits: { afterSuccess: checkout.edits.afterSuccess } } : checkout,
-    edits: [
-      folder.edits,
-      // `run` does not deploy its service, so what was pulled for that is left for the next `up`.
-      own ? {} : pulls.edits,
-    ],
+    edits: results.flatMap((one) => one.edits ?? []),
     deployedVariables: isFull ? deployedVariables(stored, usedNames) : undefined,
     builds: stack.services.some(({ build }) => build),
     // Only after the builds is it known which tasks are replaced.
-    async beforeChanges(planned) {
-      if (!isPreview && changesAnything(planned)) folder.show(volumes.lines);
-      if (!flags.isSet("--drop-image-volumes")) await refuseReplacement(connection, stack.name, replacedBy(planned));
-      showChangedValues(given, checkout.values, planned);
-      overlaps.show(planned);
-      if (!own) printWarnings(given.terminal, skippedStepsWarnings(planned, whole.services, stackServices));
-      await folder.prepareNodes();
+    async beforeChanges(plan) {
+      if (!isPreview && changesAnything(plan)) showPaths(invocation, paths);
+      if (!flags.isSet("--drop-image-volumes")) await refuseReplacement(connection, stack.name, replacedBy(plan));
+      showChangedValues(given, checkout.values, plan);
+      explainPlan(plan);
+      for (const one of results) await one.prepareNodes?.();
     },
-    adjust: release.adjust,
+    adjust,
     aroundRollout: aroundTakeover(invocation, connection, takeover, stack),
   });
-  if (status === ExitCode.success && !own) await hosts.show(stack);
+  if (status === ExitCode.success) for (const one of results) await one.conclude?.(stack);
   return status;
 }
 
