@@ -18,6 +18,8 @@ export interface ProxyWanted {
   readonly routes: readonly ProxyRoute[];
   /** The tasks that get new requests, by service id. Any other task finishes the requests that it has, and keeps no idle connection. */
   readonly servers: ReadonlyMap<string, readonly WantedServer[]>;
+  /** The ids of the services that are between two tasks. While such a service has no server, its requests wait. */
+  readonly betweenTasks?: ReadonlySet<string> | undefined;
   /** The id of each host's certificate. */
   readonly hosts: ReadonlyMap<string, string>;
   /** Chains with their keys in PEM, by id. */
@@ -32,5 +34,8 @@ export interface ProxyWanted {
   readonly accessLog?: AccessLogConfig | undefined;
 }
 
-/** What a proxy serves, but for its servers. */
-export type ProxySettings = Omit<ProxyWanted, "servers">;
+/** What a proxy takes from the rows of the ingress network. */
+export type ProxyTasks = Pick<ProxyWanted, "servers" | "betweenTasks">;
+
+/** What a proxy serves, but for its tasks. */
+export type ProxySettings = Omit<ProxyWanted, keyof ProxyTasks>;

@@ -78,8 +78,8 @@ export class LineMaker {
     }
     const outcome = this.#outcomeOf(head.slice(timeEnd + 1, -1));
     if (!outcome) return;
-    const { status, cause, serviceId, end } = outcome;
-    const hasFailed = cause === "" ? status >= 500 : FAILURES.has(cause);
+    const { status, cause, serviceId, wasHeld, end } = outcome;
+    const hasFailed = cause === "" ? status >= 500 : FAILURES.has(cause) && !wasHeld;
     const text = datagram.toString(
       "latin1",
       members,

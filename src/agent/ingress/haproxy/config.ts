@@ -1,8 +1,10 @@
 /** Writes HAProxy's configuration. It names no route, task or certificate: those are in maps and lists that change at run time. This module is pure. */
 
 import { createHash } from "node:crypto";
+import { REQUEST_HOLD_MS } from "../../../model/ingress/request-hold.js";
 import { placeholderRule, proxyProtocolRules, SUCCESSOR_SOCKET } from "./connection-rules.js";
 import { HaproxyError } from "./haproxy-error.js";
+import { gateListener, holdSections } from "./hold.js";
 import { type LogSettings, logRules } from "./log-rules.js";
 import type { Paths } from "./paths.js";
 import { CLOSED, requestRules, type Scheme, UNAVAILABLE } from "./request-rules.js";
@@ -14,6 +16,8 @@ export interface StartSettings {
   readonly listeners: Readonly<Record<Scheme, readonly number[]>>;
   /** Its hard RLIMIT_NOFILE. */
   readonly maxDescriptors: number;
+  /** How long a request waits for a service that is between two tasks, if not for the usual time. */
+  readonly holdMs?: number | undefined;
   /** Without it HAProxy reports no request. */
   readonly log?: LogSettings | undefined;
 }
@@ -56,12 +60,13 @@ export function configOf(paths: Paths, settings: StartSettings, isBehindProxy = 
   const tls = `ssl crt-list ${paths.certificateList}${isBehindProxy ? "" : " strict-sni"} alpn h2,http/1.1`;
   const sections = [
     defaults(),
-    frontend(paths, "http", descriptors(settings, "http"), settings.log),
+    holdSections(paths, settings.holdMs ?? REQUEST_HOLD_MS),
+    frontend(paths, "http", descriptors(settings, "http"), settings),
     frontend(
       paths,
       "https",
       `${descriptors(settings, "https")} ${tls}`,
-      settings.log,
+      settings,
       isBehindProxy ? placeholderRule(paths) : "",
     ),
     successor(paths, "http"),
@@ -157,18 +162,18 @@ function defaults(): string {
 ${errors.join("")}`;
 }
 
-function frontend(paths: Paths, scheme: Scheme, bind: string, log: LogSettings | undefined, admission = ""): string {
+function frontend(paths: Paths, scheme: Scheme, bind: string, settings: StartSettings, admission = ""): string {
   return `frontend ${scheme}
   bind ${bind}
   bind unix@${paths.sockets}/${scheme} mode 600 accept-proxy name ${SUCCESSOR_SOCKET}
-${proxyProtocolRules(paths)}${admission}${logRules(paths, log)}${requestRules(paths, scheme)}
+${proxyProtocolRules(paths)}${admission}${gateListener(paths, scheme)}${logRules(paths, settings.log)}${requestRules(paths, scheme, maxConnections(settings))}
   default_backend successor-${scheme}
 `;
 }
 
 /**
  * After a reload, an old worker may get one more request on each idle connection, and its servers can no longer be changed. So it passes such
- * requests to the current worker. The names of these sockets must therefore stay the same in every release.
+ * requests to the current worker. The names of these sockets, and those of the gates in hold.ts, must therefore stay the same in every release.
  */
 function successor(paths: Paths, scheme: Scheme): string {
   const server = `unix@${paths.sockets}/${scheme} send-proxy-v2`;

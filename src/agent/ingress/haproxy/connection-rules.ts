@@ -3,7 +3,7 @@ import type { Paths } from "./paths.js";
 
 /** The common name of the certificate for a client that names no host, or an unknown one. */
 export const PLACEHOLDER_NAME = "no-such-host";
-/** The name of the socket at which old workers pass requests on. */
+/** Begins the names of the sockets at which a worker takes the requests that an old worker, or a gate, passes on. */
 export const SUCCESSOR_SOCKET = "successor";
 
 /**
@@ -12,7 +12,7 @@ export const SUCCESSOR_SOCKET = "successor";
  */
 export function proxyProtocolRules(paths: Paths): string {
   return `  tcp-request connection expect-proxy layer4 if { src,map_ip(${paths.maps.senders}) -m found }
-  acl handed_over so_name -m str ${SUCCESSOR_SOCKET}
+  acl handed_over so_name -m beg ${SUCCESSOR_SOCKET}
 .if version_atleast(2.6)
   tcp-request session set-dst fc_dst if { fc_rcvd_proxy } !handed_over
 .else

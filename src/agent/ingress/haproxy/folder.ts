@@ -2,7 +2,17 @@
  * Keeps the files from which HAProxy starts equal to what it is to serve. The folder is in memory, so the calls do not block for long. HAProxy
  * can read the files, and change none.
  */
-import { chmodSync, chownSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  chownSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import type { RouteShare } from "../../../api/generated/tswarm/v1/ingress.js";
 import { RouteRules } from "../../../api/generated/tswarm/v1/route_rules.js";
 import { unlessMissing } from "../../../host/missing-file.js";
@@ -12,6 +22,7 @@ import type { ProxySettings, ProxyWanted } from "../wanted.js";
 import type { Config } from "./config.js";
 import { PLACEHOLDER_NAME } from "./connection-rules.js";
 import { HaproxyError } from "./haproxy-error.js";
+import { GATES, gateLinks, PAUSE_SCRIPT } from "./hold.js";
 import type { Layout } from "./layout.js";
 import type { Outside } from "./outside.js";
 import { MAP_NAMES, type Paths } from "./paths.js";
@@ -38,6 +49,8 @@ interface Notes {
 export class HaproxyFolder {
   /** What the files hold; undefined while that is not known. */
   #written: Layout | undefined;
+  /** Whether each gate is open, as far as that is known. */
+  readonly #gates = new Map<string, boolean>();
   #isClosed = false;
 
   constructor(
@@ -49,6 +62,7 @@ export class HaproxyFolder {
   /** Makes the next write a whole one. */
   forget(): void {
     this.#written = undefined;
+    this.#gates.clear();
   }
 
   replaceConfig(config: Config): void {
@@ -71,6 +85,8 @@ export class HaproxyFolder {
     if (addresses !== before?.outside.addresses) this.#writeNote("addresses.json", addresses);
     const backends = this.#writeBackends(layout, before);
     if (layout.certificates !== before?.certificates) this.#writeCertificates(layout, before);
+    // At an open gate, a request for a held route would go round until it meets the limit.
+    for (const gate of layout.closedGates) this.#setGate(gate, false);
     const maps = MAP_NAMES.filter((name) => layout.maps[name] !== before?.maps[name]);
     for (const name of maps) {
       this.#replace(this.paths.maps[name], [...layout.maps[name]].map(([key, value]) => `${key} ${value}\n`).join(""));
@@ -96,6 +112,12 @@ export class HaproxyFolder {
       if (!layout.backends.has(name)) rmSync(`${this.paths.backends}/${name}.cfg`, { force: true });
     }
     this.#written = layout;
+  }
+
+  /** Lets the requests go that have waited for routes which are no longer held. HAProxy must have those routes already. */
+  openGates({ closedGates }: Layout): void {
+    if (this.#isClosed) return;
+    for (const gate of GATES) if (!closedGates.has(gate)) this.#setGate(gate, true);
   }
 
   /** Returns what was last written, without the certificates that were left out. */
@@ -128,8 +150,8 @@ export class HaproxyFolder {
   }
 
   #makeFolders(): void {
-    const { folder, backends, certificates, sockets } = this.paths;
-    for (const path of [folder, backends, certificates, sockets]) {
+    const { folder, backends, certificates, gates, sockets } = this.paths;
+    for (const path of [folder, backends, certificates, gates, sockets]) {
       mkdirSync(path, { recursive: true });
       if (this.owner) chownSync(path, path === sockets ? this.owner.uid : -1, this.owner.gid);
       chmodSync(path, this.owner && path !== sockets ? 0o750 : 0o700);
@@ -141,6 +163,7 @@ export class HaproxyFolder {
     );
     this.#replace(this.paths.placeholder, certificatePem + keyPem);
     this.#replace(this.paths.accessScript, ACCESS_SCRIPT);
+    this.#replace(this.paths.pauseScript, PAUSE_SCRIPT);
   }
 
   /** @returns the files that it has written */
@@ -166,6 +189,18 @@ export class HaproxyFolder {
       lines.push(`${path} ${filter}\n`);
     }
     this.#replace(this.paths.certificateList, lines.join(""));
+  }
+
+  #setGate(gate: string, isOpen: boolean): void {
+    if (this.#gates.get(gate) === isOpen) return;
+    // A request that finds no link at all uses up its attempts at once.
+    const next = `${this.paths.gates}/next`;
+    for (const [link, socket] of gateLinks(this.paths, gate, isOpen)) {
+      rmSync(next, { force: true });
+      symlinkSync(socket, next);
+      renameSync(next, link);
+    }
+    this.#gates.set(gate, isOpen);
   }
 
   #writeNote<Name extends keyof Notes>(name: Name, note: Notes[Name]): void {

@@ -92,6 +92,7 @@ export class HaproxyControl {
     owner,
     listeners,
     maxDescriptors,
+    holdMs,
     logPort,
     sweepSeconds = SWEEP_SECONDS,
     resolve,
@@ -104,7 +105,7 @@ export class HaproxyControl {
     this.#configFor = (wanted) =>
       configOf(
         this.#paths,
-        { listeners, maxDescriptors, log: logSettings(logPort, wanted?.accessLog) },
+        { listeners, maxDescriptors, holdMs, log: logSettings(logPort, wanted?.accessLog) },
         isBehindProxy(wanted),
       );
     this.#config = this.#configFor(undefined);
@@ -261,6 +262,7 @@ export class HaproxyControl {
     if (needsReload(served, layout, worker.version)) return this.#reloadOrFollowTasks(session, worker, wanted);
     const steps = plan(served, layout);
     await this.#run(session, steps);
+    this.#folder.openGates(layout);
     this.#known = { workerId: worker.id, served: servedAfter(served, layout, steps) };
     return layout;
   }
@@ -273,7 +275,7 @@ export class HaproxyControl {
       const served = await unlessSilent(observe(session, this.#paths));
       const layout = served && this.#layOut(wanted, this.#checked, poolOf(served), this.#outside.current);
       const steps = layout ? planWithoutReload(served, layout, wanted.servers, worker.version) : [];
-      await unlessSilent(this.#run(session, steps));
+      await unlessSilent(this.#run(session, steps).then(() => layout && this.#folder.openGates(layout)));
       throw error;
     }
   }

@@ -4,6 +4,7 @@ import { formatRange, rangeOf } from "../../../model/network/address.js";
 import type { ProxyWanted, WantedServer } from "../wanted.js";
 import { type Backend, type Placement, placeRoutes } from "./backends.js";
 import { type CertificateEntry, type CheckedCertificate, certificateEntries } from "./certificates.js";
+import { assignGates } from "./hold.js";
 import { NOTHING_OUTSIDE, type Outside } from "./outside.js";
 import type { MapName, Paths } from "./paths.js";
 import { CHALLENGE_PATH, DRAINED, STOPPING } from "./request-rules.js";
@@ -32,6 +33,8 @@ export interface Layout {
   readonly waiting: readonly string[];
   /** The names of the servers that get requests, for each backend that is used. */
   readonly servers: ReadonlyMap<string, ReadonlySet<string>>;
+  /** The gates at which requests wait. */
+  readonly closedGates: ReadonlySet<string>;
   /** The keys of the routes that keep some clients out. */
   readonly guarded: ReadonlySet<string>;
   readonly certificates: ReadonlyMap<string, CertificateEntry>;
@@ -59,8 +62,8 @@ export function createLayOut(paths: Paths): LayOut {
       summarize(placeRoutes(routes, { paths, passwordFiles, rootsDigest })),
   );
   const namesOf = rememberLast(assignNames);
-  const mapsOf = rememberLast((routes: Placement["routes"], names: Names, taskless: string) =>
-    routeMaps(routes, (backend) => names.get(backend)!, new Set(taskless.split(" "))),
+  const mapsOf = rememberLast((routes: Placement["routes"], names: Names, taskless: string, gates: string) =>
+    routeMaps(routes, (backend) => names.get(backend)!, new Set(taskless.split(" ")), new Map(JSON.parse(gates))),
   );
   const clientsOf = rememberLast(clientEntries);
   const certificatesOf = rememberLast(certificateEntries);
@@ -71,6 +74,7 @@ export function createLayOut(paths: Paths): LayOut {
     (isDrained?: boolean, isStopping?: boolean): Entries =>
       new Map([...(isDrained ? [DRAINED] : []), ...(isStopping ? [STOPPING] : [])].map((key) => [key, "yes"])),
   );
+  let gates: Entries = new Map();
   return (wanted, checked, pool, outside = NOTHING_OUTSIDE) => {
     const placed = placementOf(wanted.routes, wanted.passwordFiles, outside.roots?.digest);
     const { size, owners, names } = namesOf(placed.backends, pool.owners, pool.size);
@@ -81,6 +85,9 @@ export function createLayOut(paths: Paths): LayOut {
       const ofMachine = new Set(addresses?.map((address) => machineServerName(machine!, address)));
       servers.set(name, tasks ? taskServers(wanted.servers.get(fallbackId), tasks, badServers) : ofMachine);
     }
+    const awaited = awaitedBackends(wanted, names, servers);
+    gates = assignGates(awaited.values(), gates);
+    const gatesOfBackends = [...awaited].map(([name, key]) => [name, gates.get(key)]);
     const named = (backends: readonly Backend[]): string[] => backends.map((backend) => names.get(backend)!);
     const taskless = named(placed.sharing).filter((name) => servers.get(name)?.size === 0);
     const byClient = named(placed.byClient).map((name) => [name, ...servers.get(name)!].join(" "));
@@ -97,10 +104,11 @@ export function createLayOut(paths: Paths): LayOut {
         challenges: challenges.entries,
         node: nodeOf(wanted.isDrained, wanted.isStopping),
         clients: clientsOf(byClient.join("\n")),
-        ...mapsOf(placed.routes, names, taskless.join(" ")),
+        ...mapsOf(placed.routes, names, taskless.join(" "), JSON.stringify(gatesOfBackends)),
       },
       backends: placed.texts,
       waiting: placed.waiting,
+      closedGates: new Set(gates.values()),
       guarded: placed.guarded,
       servers,
       certificates: certificates.entries,
@@ -135,10 +143,25 @@ export function taskServers(
   return preferred.size > 0 ? preferred : names;
 }
 
+/**
+ * Finds the backends that have no server because their service is between two tasks.
+ * @returns by their names, a key that stays the same when a release gives the route other rules or another port
+ */
+function awaitedBackends({ betweenTasks, isStopping }: ProxyWanted, names: Names, servers: Layout["servers"]): Entries {
+  const awaited = new Map<string, string>();
+  // The last worker has nobody to pass its requests to.
+  if (!betweenTasks?.size || isStopping) return awaited;
+  for (const [{ serviceId = "", fallbackId, tasks }, name] of names) {
+    if (!tasks || fallbackId !== undefined || !betweenTasks.has(serviceId)) continue;
+    if (servers.get(name)?.size === 0) awaited.set(name, `${serviceId}/${tasks.route ?? ""}`);
+  }
+  return awaited;
+}
+
 function summarize(placement: Placement) {
   const { routes, backends } = placement;
   const replaceable = routes.flatMap(({ shares }) => (shares.length > 1 || shares[0]?.fallback ? shares : []));
-  const sharing = new Set(replaceable.map(({ backend }) => backend));
+  const sharing = new Set(replaceable.flatMap(({ backend, fallback }) => [backend, fallback]));
   return {
     ...placement,
     texts: new Map(backends.flatMap(({ own }) => (own ? [[own.name, own.text] as const] : []))),

@@ -10,6 +10,7 @@ import type { AccessLogConfig } from "../../../api/generated/tswarm/v1/access_lo
 import { type Cause, isRefusal } from "../../../model/ingress/access-log.js";
 import { LOCAL_CLIENT, TRIAL_USER_AGENT } from "../../../model/ingress/route-urls.js";
 import { errorLogRules } from "./failed-connections.js";
+import { HELD } from "./hold.js";
 import type { Paths } from "./paths.js";
 import { isFallback } from "./servers.js";
 
@@ -27,6 +28,8 @@ export interface Outcome {
   readonly taskId: string;
   /** Whether the node has sent the request itself, at the end of a deployment. */
   readonly isTrial?: boolean;
+  /** Whether it has ended while it waited for the next task of its service. */
+  readonly wasHeld?: boolean;
 }
 
 /** It holds all fields at their limits, even if JSON takes six bytes for each of theirs. */
@@ -87,10 +90,11 @@ const BY_STATUS: Readonly<Record<string, Cause>> = {
   503: "route-closed",
 };
 
-/** @returns undefined for a health check, and for a request that an old worker has passed to the current one, which reports it too */
+/** @returns undefined for a health check, and for a request that was passed on to the current worker, which reports it too */
 export function parseOutcome(text: string): Outcome | undefined {
   const [status = "", state = "", named = "", service = "", server = "", backend = "", trial] = text.split("|");
   if (named === "health" || backend.startsWith("successor-")) return undefined;
+  if (backend.startsWith(HELD)) return heldOutcome(state, named.slice(HELD.length));
   const serviceId = /^\w+$/.test(service) ? service : "";
   const taskId = /^(\w+):/.exec(server)?.[1] ?? "";
   // A request that the parser refuses has not even the frontend for its backend.
@@ -99,6 +103,13 @@ export function parseOutcome(text: string): Outcome | undefined {
   if (isFallback(backend) && status === "503" && (cause === "" || cause === "route-closed"))
     return { status: 503, cause: "no-task", serviceId, taskId: "" };
   return { status: Number(status), cause, serviceId, taskId, ...(trial === "1" && { isTrial: true }) };
+}
+
+/** @returns undefined for a request that has passed its gate */
+function heldOutcome([who, phase]: string, service: string): Outcome | undefined {
+  if (phase !== "C" && phase !== "Q") return undefined;
+  const serviceId = /^\w+$/.test(service) ? service : "";
+  return { status: 503, cause: who === "C" ? "client-left" : "no-task", serviceId, taskId: "", wasHeld: true };
 }
 
 /** @param state who ended the request and in which phase: see "Session state at disconnection" in HAProxy's manual */

@@ -29,20 +29,33 @@ const FOLD = String.raw`lower,regsub("\\xe2\\x84\\xaa",k,g),regsub("\\xc5\\xbf",
 const BEGINS = String.raw`-m reg '^(?:[^:]*,)?(?<one>/[^:,]*)(?:,[^:]*)?:\k<one>'`;
 const REFUSE = "http-request deny deny_status 400 if";
 
-/** Sets txn.host and txn.route. */
+/** Sets txn.host, txn.path and txn.route, by the literal path. */
+export function routeRules(paths: Paths): string[] {
+  return [
+    "http-request set-var(txn.host) req.fhdr(host),field(1,:),rtrim(.),lower",
+    "http-request set-var(txn.path) str(/)",
+    "http-request set-var(txn.path) path,concat(/)",
+    ...lookUp(paths, "route", "path", "TRUE"),
+  ];
+}
+
+function set(name: string, value: string, condition: string): string {
+  return `http-request set-var(txn.${name}) '${value}' if ${condition}`;
+}
+
+/** Looks for the longest prefix of a path among the keys of the host, and then among those of its wildcard. */
+function lookUp(paths: Paths, name: string, path: string, condition: string, mark = ""): string[] {
+  const end = mark || path === "path" ? `,${END}` : "";
+  const find = (host: string): string =>
+    `var(txn.host),${host}concat(,txn.${path}${end}),map_beg(${paths.maps.routes})`;
+  return [
+    set(name, find(mark && `regsub(^,${mark}),`), condition),
+    set(name, find(`regsub("^[^.]+",${mark}*),`), `${condition} !{ var(txn.${name}) -m found }`),
+  ];
+}
+
+/** Refuses a request without a route, or with an ambiguous path. These rules need those of {@link routeRules} before them. */
 export function pathRules(paths: Paths): string[] {
-  const set = (name: string, value: string, condition: string): string =>
-    `http-request set-var(txn.${name}) '${value}' if ${condition}`;
-  /** Looks for the longest prefix of a path among the keys of the host, and then among those of its wildcard. */
-  const lookUp = (name: string, path: string, condition: string, mark = ""): string[] => {
-    const end = mark || path === "path" ? `,${END}` : "";
-    const find = (host: string): string =>
-      `var(txn.host),${host}concat(,txn.${path}${end}),map_beg(${paths.maps.routes})`;
-    return [
-      set(name, find(mark && `regsub(^,${mark}),`), condition),
-      set(name, find(`regsub("^[^.]+",${mark}*),`), `${condition} !{ var(txn.${name}) -m found }`),
-    ];
-  };
   /** Refuses the request if a reading has a route whose prefix the literal path lacks. */
   const compare = (reading: string): string[] => {
     const route = `${reading}_route`;
@@ -50,10 +63,10 @@ export function pathRules(paths: Paths): string[] {
     const lacks = (name: string, prefixes = ""): string =>
       `${REFUSE} { var(txn.${name}) -m found } !{ var(txn.${name}),${prefixes}concat(:,txn.path) ${BEGINS} }`;
     return [
-      ...lookUp(route, reading, reading),
+      ...lookUp(paths, route, reading, reading),
       lacks(route, "field(4,:),"),
       set(reading, `var(txn.${reading}),${FOLD}`, `any_case ${reading}`),
-      ...lookUp(spellings, reading, `any_case ${reading}`, LOWER_CASE),
+      ...lookUp(paths, spellings, reading, `any_case ${reading}`, LOWER_CASE),
       lacks(spellings),
     ];
   };
@@ -69,10 +82,6 @@ export function pathRules(paths: Paths): string[] {
     "http-request deny deny_status 404 unless { req.fhdr(host) -m reg '^[A-Za-z0-9._-]+(:[0-9]{1,5})?$' }",
     // In other forms, servers disagree about where the path begins.
     `${REFUSE} !{ url -i -m reg '^(/|[*]$|(http|ws)s?://[a-z0-9._:-]+(/|$))' }`,
-    "http-request set-var(txn.host) req.fhdr(host),field(1,:),rtrim(.),lower",
-    "http-request set-var(txn.path) str(/)",
-    "http-request set-var(txn.path) path,concat(/)",
-    ...lookUp("route", "path", "TRUE"),
 
     // Some servers decode twice.
     set("decoded", `path,${DECODE},${DECODE},${TRIM}`, `!one_route odd_path { path,length le ${MAX_ODD_PATH} }`),
@@ -87,7 +96,7 @@ export function pathRules(paths: Paths): string[] {
       String.raw`var(txn.decoded),regsub("(?s)(/[^/;]*+);[^/\\\\]*+\\\\.*","\\1"),${CLEAN},${FOLD},concat(./)`,
       "open_parameter",
     ),
-    ...lookUp("fork", "head", "head", LOWER_CASE),
+    ...lookUp(paths, "fork", "head", "head", LOWER_CASE),
     `${REFUSE} { var(txn.fork) -m str ${FORK} }`,
 
     // What ".." removes depends on every other step, and a parser of URLs takes the first segment of "//a/b" for a host.
@@ -100,7 +109,7 @@ export function pathRules(paths: Paths): string[] {
     // Some servers end the path at such a sign, and so may find an exact path in any part of it.
     String.raw`acl cut var(txn.decoded) -m reg '^[^;#?]*+[;#?][^/\\]*+[/\\]'`,
     ...compare("clean"),
-    ...lookUp("guarded", "clean", "any_case cut", GUARDED),
+    ...lookUp(paths, "guarded", "clean", "any_case cut", GUARDED),
     `${REFUSE} { var(txn.guarded) -m found } || any_case cut authority`,
     ...compare("short"),
     "http-request deny deny_status 404 unless { var(txn.route) -m sub :http }",

@@ -31,6 +31,9 @@ export interface Paths {
   readonly maps: Readonly<Record<MapName, string>>;
   readonly output: string;
   readonly accessScript: string;
+  readonly pauseScript: string;
+  /** A folder with the symbolic links of the gates: see hold.ts. */
+  readonly gates: string;
   /** The agent listens there. */
   readonly passwordSocket: string;
   /** The only folder in which HAProxy can write. */
@@ -56,6 +59,8 @@ export function pathsOf(folder: string): Paths {
     maps: Object.fromEntries(MAP_NAMES.map((name) => [name, `${folder}/${name}.map`])) as Record<MapName, string>,
     output: `${folder}/${HAPROXY_OUTPUT}`,
     accessScript: `${folder}/access.lua`,
+    pauseScript: `${folder}/pause.lua`,
+    gates: `${folder}/gates`,
     passwordSocket: `${folder}/passwords`,
     sockets: `${folder}/sockets`,
     masterSocket: `${folder}/sockets/master`,

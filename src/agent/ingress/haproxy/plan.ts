@@ -3,7 +3,7 @@ import type { ProxyWanted } from "../wanted.js";
 import type { CertificateEntry } from "./certificates.js";
 import { type Entries, type Layout, taskServers } from "./layout.js";
 import type { MapName } from "./paths.js";
-import { unavailableRoute, withCheckOf } from "./route-maps.js";
+import { unavailableRoute, withCheckAndHoldOf } from "./route-maps.js";
 import { choiceOfName, isFallback, isSlot, serverOfName } from "./servers.js";
 
 /** What a worker of HAProxy serves. */
@@ -99,7 +99,7 @@ export function planWithoutReload(
       continue;
     }
     const stays = present === value || (present !== undefined && !layout.guarded.has(key));
-    routes.set(key, stays ? withCheckOf(present, value) : unavailableRoute(value));
+    routes.set(key, stays ? withCheckAndHoldOf(present, value) : unavailableRoute(value));
   }
   const servers = new Map(served.servers);
   for (const [name, serviceId] of served.maps.services) {

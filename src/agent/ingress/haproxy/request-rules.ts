@@ -3,10 +3,12 @@
  *
  * The map of routes has keys such as `shop.example.com/api/`, of which the longest that begins the request's host and path is found. Its values are
  * `TARGET:SCHEME:TOTAL:PREFIX:CHECK`. With a total of 1 the target is a backend; otherwise the map of shares has a backend for each of `0@TARGET` to
- * `TOTAL-1@TARGET`. path-checks.ts describes the check.
+ * `TOTAL-1@TARGET`. A held route has its gate (hold.ts) in place of the total, and its target is a backend without servers. path-checks.ts describes
+ * the check.
  */
+import { holdRules } from "./hold.js";
 import { END } from "./path-checks.js";
-import { pathRules } from "./path-rules.js";
+import { pathRules, routeRules } from "./path-rules.js";
 import type { Paths } from "./paths.js";
 import { CLIENT_VARIABLE, clientRules } from "./rules/client.js";
 
@@ -31,7 +33,7 @@ const CLIENT = "%[var(sess.client)]";
 const FORWARDING_HEADERS = "(x[^a-z0-9]forwarded[^a-z0-9]|x[^a-z0-9]real[^a-z0-9]ip$|forwarded$)";
 const STATED_HEADERS = "x-forwarded-(for|proto|host|port)$";
 
-export function requestRules(paths: Paths, scheme: Scheme): string {
+export function requestRules(paths: Paths, scheme: Scheme, maxConnections: number): string {
   return [
     `acl trusted src,map_ip(${paths.maps.trusted}) -m found`,
     // Formatting an address costs as much as several rules, so it is done once for a connection.
@@ -41,6 +43,9 @@ export function requestRules(paths: Paths, scheme: Scheme): string {
     `http-request allow if { stopping } !${nodeIs(paths, STOPPING)}`,
     ...challenges(paths),
     ...health(paths),
+    ...routeRules(paths),
+    // No rule has changed the request yet, so it can pass all of them after its wait.
+    ...holdRules(paths, scheme, maxConnections),
     ...(scheme === "http" ? [NOTE_CLAIM] : []),
     ...forwarding(scheme),
     ...clientRules(paths),
@@ -146,7 +151,7 @@ const REDIRECT = [
 function sharing(paths: Paths): string[] {
   const draw = `var(txn.lot),concat(@,txn.target),map_str(${paths.maps.shares},${UNAVAILABLE})`;
   return [
-    "http-request allow if { var(txn.route) -m sub :1: }",
+    "http-request allow if { var(txn.route) -m sub :1: } || held",
     "http-request set-var(txn.target) var(txn.route),field(1,:)",
     "http-request set-var(txn.total) var(txn.route),field(3,:)",
     "http-request set-var(txn.lot) rand,mod(txn.total)",

@@ -2,6 +2,7 @@
 import { getOrAdd } from "../../../async/get-or-add.js";
 import { barePath, routeOfRequest } from "../../../model/ingress/route-paths.js";
 import type { Backend, PlacedRoute } from "./backends.js";
+import { GATE } from "./hold.js";
 import { END, needsSlash, pathChecks, prefixOf } from "./path-checks.js";
 import { BY_CLIENT, CLOSED, UNAVAILABLE } from "./request-rules.js";
 import { digest } from "./servers.js";
@@ -18,25 +19,33 @@ type Share = PlacedRoute["shares"][number];
 
 /**
  * @param nameOf returns the name of a backend
- * @param taskless the names of the backends that have no server, of those that share a route or have a fallback
+ * @param taskless the names of the backends that have no server, of those that share a route, have a fallback or are one
+ * @param gates the gates of the backends that have no server because their service is between two tasks, by their names
  */
 export function routeMaps(
   wanted: readonly PlacedRoute[],
   nameOf: (backend: Backend) => string,
   taskless: ReadonlySet<string>,
+  gates: ReadonlyMap<string, string>,
 ): RouteMaps {
   const checks = pathChecks(wanted);
   const routes = new Map(checks.entries);
   const values = new Map<PlacedRoute, string>();
   const shares = new Map<string, string>();
   const backendOf = ({ backend }: Share): string => (backend ? nameOf(backend) : CLOSED);
+  const isAwaited = (share: Share): boolean => share.weight > 0 && gates.has(backendOf(share));
+  const isAble = (share: Share): boolean => !taskless.has(backendOf(share)) && !isAwaited(share);
   for (const route of wanted) {
-    const lots = lotsOf(route.shares, (share) => !taskless.has(backendOf(share))).map(backendOf);
+    const drawn = lotsOf(route.shares, isAble);
+    // Requests wait only if neither another service of the route nor a fallback can answer them.
+    const awaited = drawn.some(isAble) ? undefined : route.shares.find(isAwaited);
+    const lots = (awaited ? [awaited] : drawn).map(backendOf);
     const draw = route.shares.some(({ backend }) => backend?.isByClient) ? BY_CLIENT : "";
     // Named after its contents, a table of shares never changes: a route moves from one to another in one step.
     const target = lots.length > 1 ? draw + digest(lots.join()) : (lots[0] ?? UNAVAILABLE);
     if (lots.length > 1) for (const [index, slot] of lots.entries()) shares.set(`${index}@${target}`, slot);
-    const value = [target, route.isPlain ? "http" : "https", Math.max(lots.length, 1), prefixOf(route)];
+    const total = awaited ? gates.get(target) : Math.max(lots.length, 1);
+    const value = [target, route.isPlain ? "http" : "https", total, prefixOf(route)];
     values.set(route, [...value, checks.byRoute.get(route)].join(":"));
   }
   for (const [key, route] of routesByKey(wanted)) routes.set(key, route ? values.get(route)! : NO_ROUTE);
@@ -60,12 +69,16 @@ export function routesByKey(routes: readonly PlacedRoute[]): ReadonlyMap<string,
 
 /** Returns the value of a route with no backend but the one that every worker has, and that answers 503. */
 export function unavailableRoute(value: string): string {
-  return value.replace(/^[^:]*:(\w+):\d+/, `${UNAVAILABLE}:$1:1`);
+  return value.replace(/^[^:]*:(\w+):\w+/, `${UNAVAILABLE}:$1:1`);
 }
 
-/** Returns the present value of a route with the check of its paths that the wanted value has. */
-export function withCheckOf(present: string, wanted: string): string {
-  return wanted.includes(":") ? [...present.split(":", 4), wanted.split(":")[4]].join(":") : wanted;
+/** Returns the present value of a route with the check of its paths that the wanted value has. A route with one backend also takes over its hold. */
+export function withCheckAndHoldOf(present: string, wanted: string): string {
+  if (!wanted.includes(":")) return wanted;
+  const [, , wantedTotal = "", , check] = wanted.split(":");
+  const fields = present.split(":", 4);
+  if (fields[2] === "1" || fields[2]?.startsWith(GATE)) fields[2] = wantedTotal.startsWith(GATE) ? wantedTotal : "1";
+  return [...fields, check].join(":");
 }
 
 /**

@@ -20,6 +20,7 @@ export interface ProxySetup
       | "challenges"
       | "passwordFiles"
       | "accessLog"
+      | "betweenTasks"
     >
   > {
   readonly servers?: Readonly<Record<string, readonly WantedServer[]>>;
