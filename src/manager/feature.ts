@@ -19,7 +19,7 @@ import type { NodeCaller } from "./access/own-call.js";
 import type { StreamingCaller } from "./access/own-stream.js";
 import type { ControlContext } from "./control/context.js";
 import type { ControlFeature } from "./control/hooks.js";
-import type { CheckLinks, ProxyLinks } from "./link/link-service.js";
+import type { CheckLinks, HoldLinks, ProxyLinks } from "./link/link-service.js";
 import type { Reconciler } from "./loop/control-loop.js";
 import type { TaskHooks } from "./orchestrator/task-hooks.js";
 import { NO_TASK_HOOKS } from "./orchestrator/task-hooks.js";
@@ -67,6 +67,7 @@ export interface LeaderPart {
   readonly reconcilers?: readonly Reconciler[];
   readonly proxies?: ProxyLinks;
   readonly routeChecks?: CheckLinks;
+  readonly holds?: HoldLinks;
 }
 
 /** What a feature runs on every manager. */

@@ -1,20 +1,21 @@
-/** Tests a good and a crashing `tsctl up` of one replica under load. test/https has the long series. */
+/** Tests good and broken releases of one replica under load, with and without a volume. test/https has the long series. */
 import test from "ava";
 import { postgresImage } from "../https/application/images.js";
 import { KeepAliveLoad } from "../https/keep-alive-load.js";
-import { nodeImage, nodeSite } from "../https/projects/node-site.js";
+import { nodeImage, nodeSite, uploadsSite } from "../https/projects/node-site.js";
 import { Project, prepare } from "../https/projects/project.js";
 import { wholeShop } from "../https/projects/whole-shop.js";
 import { useHttpsBed } from "../https/use-bed.js";
 import { running } from "./with-cluster.js";
 
 const REQUESTS_PER_SECOND = 20;
+const START_MS = 1000;
 
 const bed = useHttpsBed(test, "pj", { hosts: ["host1"], engines: {} });
 
 test.serial.before(() => prepare(bed(), nodeImage(), postgresImage("postgres:15")));
 
-test.serial("up without flags loses no request, and undoes a release that crashes", async (t) => {
+test("up without flags loses no request, and undoes a release that crashes", async (t) => {
   const shop = new Project(bed(), "shop");
   await shop.begin(nodeSite(shop, 1), "--verify", "0s");
   const load = new KeepAliveLoad(bed(), shop.host, REQUESTS_PER_SECOND);
@@ -65,3 +66,29 @@ test.serial(
     t.regex(failed.output, /COPY absent\.js.*tsctl: the build of web failed/s);
   },
 );
+
+test("a service with a volume loses no request in a release, a restart, or the undo of a crash or a 500", async (t) => {
+  const site = new Project(bed(), "photos");
+  await site.begin(uploadsSite(site, 1, START_MS), "--verify", "0s");
+  const load = new KeepAliveLoad(bed(), site.host, REQUESTS_PER_SECOND);
+  await load.untilMore(REQUESTS_PER_SECOND);
+
+  for (const [run, expected] of [
+    [() => site.up(uploadsSite(site, 2, START_MS)), 0],
+    [() => site.tsctl("restart"), 0],
+    [() => site.up(uploadsSite(site, 3, START_MS, "crash")), 1],
+    [() => site.up(uploadsSite(site, 4, START_MS, 500)), 1],
+  ] as const) {
+    const { status, output } = await run();
+    t.is(status, expected, output);
+    if (expected === 1) t.regex(output, /^tsctl: release \d of photos failed, and was rolled back$/m);
+    await load.untilMore(REQUESTS_PER_SECOND);
+    t.deepEqual(load.report.failures, [], output);
+  }
+  t.like(await load.stop(), { failed: 0, versions: ["1", "2"] });
+
+  // A request that was held would get no answer in this time.
+  t.like(await site.tsctl("stop"), { status: 0 });
+  const url = `https://${site.host}/`;
+  t.regex(await bed().curl(...bed().via("host1"), "--insecure", "--max-time", "30", url), /^503 No task/);
+});

@@ -170,6 +170,27 @@ test.serial(
   },
 );
 
+test.serial("requests wait while a drain moves the only task, but not once it has nowhere to go", async (t) => {
+  const site = await new Site("moved").serve("--stop-grace-period 1s");
+  const [first] = running(bed().cluster, "moved");
+  const other = bed().nodes.find((node) => node !== first!.node)!;
+  const answers = new Set<string>();
+  let hasMoved = false;
+  const visits = (async () => {
+    while (!hasMoved) answers.add(await site.answers());
+  })();
+  await bed().tsctl("node", "update", "--detach", "--availability", "drain", first!.node);
+  await bed().cluster.until("the task has moved", () => running(bed().cluster, "moved")[0]?.node === other);
+  hasMoved = true;
+  await visits;
+  t.deepEqual([...answers], ["1 200"]);
+
+  await bed().tsctl("node", "update", "--detach", "--availability", "drain", other);
+  await site.untilAnswers("503,503 No task of the service is available");
+  await bed().tsctl("service", "rm", "moved");
+  for (const node of bed().nodes) await bed().tsctl("node", "update", "--availability", "active", node);
+});
+
 test("a hung replica leaves the rotation and returns, and all stay when most fail", async (t) => {
   const site = await new Site("hung").serve("--replicas 2");
   const [hung, other] = site.taskIds as [string, string];
@@ -222,7 +243,8 @@ test("a failed update without a passing old task pauses, and the next one is not
   const failed = await site.update("--update-progress-deadline 8s");
   t.is(failed.status, 1);
   t.regex(failed.stderr, /is paused\n.* answers 503 .* may be migrating its data/s);
-  t.is(await site.answers(), "2 503");
+  // The paused update holds no request, and its task gets none.
+  t.is(await site.answers(80, "--max-time", "30"), "503,503 No task of the service is available");
   site.setFault("3", "500");
   const next = await site.update("--env-add VERSION=3 --update-progress-deadline 10m");
   t.is(next.status, 0, next.stderr);

@@ -94,6 +94,17 @@ for (const [title, [others, isRequired, goodStatus]] of Object.entries(EARLIER))
   });
 }
 
+for (const [title, others, isBetweenTasks, expected] of [
+  ["an update of a version that passes", [task(2, PASSING)], true, true],
+  ["an update of a broken version", [task(2, BROKEN_LATER)], true, undefined],
+  ["a crash of a task that has passed", [ended(3, { ...PASSING, mustPassFirst: true })], false, undefined],
+  ["a crash of an update's task that has not", [ended(3, { ...BROKEN_AT_START, mustPassFirst: true })], false, true],
+] as const) {
+  test(`after ${title}, the only task ${expected ? "must" : "need not"} pass before it gets requests`, (t) => {
+    t.is(inheritedResult(CHECK, task(3, UNASKED), others, undefined, isBetweenTasks).mustPassFirst, expected);
+  });
+}
+
 test("a deployment's baseline counts for more than what the old task answers meanwhile", (t) => {
   const begun = (old: CheckResult, works: boolean): CheckResult =>
     inheritedResult(CHECK, task(3, UNASKED), [task(2, old)], { works, goodStatus: 302 });

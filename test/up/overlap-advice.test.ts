@@ -6,7 +6,8 @@ import { loadFiles } from "../stacks/load-text.js";
 const ROUTE = { "tswarm.http.host": "shop.test", "tswarm.http.port": "80" };
 const FACTS = { isTakenOver: false, networks: [], nodes: [], tasks: [] };
 const UPLOADS = { volumes: ["uploads:/uploads"] };
-const ONE_WRITER = /^web will be down for a moment, because only one task at a time may write to \/uploads$/;
+const ONE_WRITER =
+  /^web will be down for a moment \(its requests wait for up to 60 s\), because only one task at a time may write to \/uploads$/;
 const ADVICE = /to avoid that, set "deploy.update_config.order: start-first"$/;
 
 function web(keys: object, labels: object = {}, order?: string): object {

@@ -22,8 +22,8 @@ import type { DeadHosts } from "./dead-hosts.js";
 import { keepingRoutes } from "./kept-routes.js";
 import { ProxyFeed, type ReceivedConfig } from "./proxy-feed.js";
 import type { ProxyRunner } from "./proxy-runner.js";
-import { proxyServers, type Servers } from "./proxy-servers.js";
-import type { ProxySettings, ProxyWanted } from "./wanted.js";
+import { proxyServers, servicesBetweenTasks } from "./proxy-servers.js";
+import type { ProxySettings, ProxyTasks, ProxyWanted } from "./wanted.js";
 
 export interface NodeProxyOptions {
   readonly node: Omit<RowContext, "network">;
@@ -88,14 +88,14 @@ export class NodeProxy {
   #served: ReceivedConfig | undefined;
   /** What the proxy is to serve: "adopt" until it is read from an earlier agent's files, and "unknown" where they do not say. */
   #settings: ProxySettings | "off" | "adopt" | "unknown" = "off";
-  #servers: Servers = new Map();
+  #tasks: ProxyTasks = { servers: new Map(), betweenTasks: new Set() };
   /** The rows of routed tasks that this node cannot reach. */
   #unreachable: readonly Endpoint[] = [];
   #hasNewRows = true;
   /** What the last round has tried to apply. */
-  #tried: { readonly settings: ProxySettings; readonly wanted: ProxyWanted } | undefined;
-  /** The servers that no acknowledgement has to wait for. */
-  #settled: Servers | undefined;
+  #tried: { readonly settings: ProxySettings; readonly tasks: ProxyTasks; readonly wanted: ProxyWanted } | undefined;
+  /** The tasks that no acknowledgement has to wait for. */
+  #settled: ProxyTasks | undefined;
   /** Whether HAProxy has missed the limit of an acknowledgement, and has not caught up since. */
   #isStalled = false;
   #lacksIngress = false;
@@ -193,7 +193,7 @@ export class NodeProxy {
 
   /** Resolves when HAProxy sends new requests only to the tasks that are active in the view, when it cannot be made to, or at a time limit. */
   async caughtUp(): Promise<void> {
-    if (this.#settings === "off" || this.#currentServers() === this.#settled) return;
+    if (this.#settings === "off" || this.#currentTasks() === this.#settled) return;
     const round = this.#rounds.request();
     // Several acknowledgements may reach the limit, of which the first says so.
     if (this.#isStalled || !(await isLate(round, this.#options.stallMs ?? STALL_MS)) || this.#isStalled) return;
@@ -223,28 +223,29 @@ export class NodeProxy {
     this.#stopWatching = undefined;
   }
 
-  /** Returns the same object for as long as the servers are the same. */
-  #currentServers(): Servers {
-    if (!this.#hasNewRows) return this.#servers;
+  /** Returns the same object for as long as the tasks are the same. */
+  #currentTasks(): ProxyTasks {
+    if (!this.#hasNewRows) return this.#tasks;
     const { directory, ingress, node } = this.#options;
     const rows = [...directory.view().endpoints.values()];
     const network = ingress();
     const servers = proxyServers(rows, network, node, directory.view().services);
+    const tasks = { servers, betweenTasks: servicesBetweenTasks(directory.view().services.values()) };
     this.#unreachable = rows.filter((row) => row.isUnreachable && row.http && row.networkId === network?.id);
-    if (!isDeepStrictEqual(servers, this.#servers)) this.#servers = servers;
+    if (!isDeepStrictEqual(tasks, this.#tasks)) this.#tasks = tasks;
     this.#hasNewRows = false;
-    return this.#servers;
+    return this.#tasks;
   }
 
   /** Never throws. */
   async #round(): Promise<void> {
     if (this.#isStopped) return;
-    const servers = this.#settings === "off" ? this.#servers : this.#currentServers();
+    const tasks = this.#settings === "off" ? this.#tasks : this.#currentTasks();
     const feed = this.#feed;
     const received = this.#received;
     try {
-      if (this.#isDue(servers)) {
-        await this.#converge(servers);
+      if (this.#isDue(tasks)) {
+        await this.#converge(tasks);
         if (feed === this.#feed) this.#served = received;
         this.#setProblem(this.#options.runner.refusals[0] ?? "");
       }
@@ -252,18 +253,18 @@ export class NodeProxy {
       if (this.#isStopped) return;
       this.#failed(error as Error);
     }
-    this.#settled = servers;
+    this.#settled = tasks;
     // After the round, so that HAProxy does not try those tasks again.
     if (this.#settings !== "off") this.#options.deadHosts?.look(this.#unreachable);
     this.#report();
   }
 
   /** A running HAProxy has to follow the rows even during a backoff. */
-  #isDue(servers: Servers): boolean {
-    return performance.now() >= this.#failures.retryMs || (servers !== this.#settled && this.#options.runner.isRunning);
+  #isDue(tasks: ProxyTasks): boolean {
+    return performance.now() >= this.#failures.retryMs || (tasks !== this.#settled && this.#options.runner.isRunning);
   }
 
-  async #converge(servers: Servers): Promise<void> {
+  async #converge(tasks: ProxyTasks): Promise<void> {
     const { runner, flushed } = this.#options;
     if (this.#settings === "adopt") await this.#adopt();
     const settings = this.#settings;
@@ -273,13 +274,13 @@ export class NodeProxy {
     const { isStopping } = runner;
     if (
       this.#tried?.settings !== settings ||
-      this.#tried.wanted.servers !== servers ||
+      this.#tried.tasks !== tasks ||
       this.#tried.wanted.isDrained !== isDrained ||
       this.#tried.wanted.isStopping !== isStopping
     ) {
       // HAProxy must not be given a server that the kernel cannot reach yet.
-      if (this.#tried?.wanted.servers !== servers) await flushed();
-      this.#tried = { settings, wanted: { ...settings, servers, isDrained, isStopping } };
+      if (this.#tried?.tasks !== tasks) await flushed();
+      this.#tried = { settings, tasks, wanted: { ...settings, ...tasks, isDrained, isStopping } };
     }
     const obstacle = this.#obstacle();
     if (obstacle === undefined || runner.isRunning) await runner.serve(this.#tried.wanted);

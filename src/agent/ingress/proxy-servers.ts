@@ -2,7 +2,7 @@
 import { EndpointKind, EndpointState } from "../../api/generated/tswarm/v1/link.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { resultOf } from "../../model/ingress/check-history.js";
-import { fails, isMajority } from "../../model/ingress/check-results.js";
+import { awaitsFirstPass, fails, isMajority } from "../../model/ingress/check-results.js";
 import { portNumbers, withPorts } from "../../model/ingress/http-targets.js";
 import { type Endpoint, isPreferred, preferReachable, type ServiceRow } from "../cluster-view.js";
 import type { NetworkFacts } from "../network/network-facts.js";
@@ -10,7 +10,7 @@ import { serviceKey } from "../network/rows/row-table.js";
 import { type RowContext, usableRows } from "../network/wanted/usable-rows.js";
 import type { ProxyWanted, WantedServer } from "./wanted.js";
 
-export type Servers = ProxyWanted["servers"];
+type Servers = ProxyWanted["servers"];
 
 /** Rows are written by other nodes, and their ids become names in HAProxy's commands. */
 const ID = /^[A-Za-z0-9]{1,64}$/;
@@ -30,7 +30,8 @@ export function proxyServers(
   const byService = new Map<string, Endpoint[]>();
   // A row that the data plane ignores has no forwarding entry, or its address leads to another task.
   for (const row of usableRows({ endpoints, services: [] }, { ...node, network: ingress }).endpoints) {
-    if (takesRequests(row)) getOrAdd(byService, row.serviceId, () => []).push(row);
+    const proven = withoutUnprovenPorts(row);
+    if (takesRequests(proven)) getOrAdd(byService, row.serviceId, () => []).push(proven);
   }
   const serversOf = (active: readonly Endpoint[]): readonly WantedServer[] =>
     preferReachable(active)
@@ -44,6 +45,19 @@ export function proxyServers(
       })
       .sort((a, b) => (a.taskId < b.taskId ? -1 : 1));
   return new Map([...byService].map(([serviceId, active]) => [serviceId, serversOf(active)]));
+}
+
+/** Returns the ids of the services whose requests wait while they have no server. */
+export function servicesBetweenTasks(services: Iterable<ServiceRow>): ReadonlySet<string> {
+  const rows = Iterator.from(services).filter(({ isBetweenTasks }) => isBetweenTasks);
+  return new Set(rows.map(({ serviceId }) => serviceId));
+}
+
+/** Leaves out the ports at which a new task has yet to pass the check that its predecessor passed. */
+function withoutUnprovenPorts(row: Endpoint): Endpoint {
+  const unproven = (row.checks?.results ?? []).filter(awaitsFirstPass).map(({ port }) => port);
+  if (!row.http || unproven.length === 0) return row;
+  return { ...row, http: withPorts(row.http, (port) => !unproven.includes(port)) };
 }
 
 /** Returns the ports at which a task fails a route check, unless most tasks that serve the same routes fail too. */

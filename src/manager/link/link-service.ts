@@ -57,11 +57,19 @@ export interface CheckLinks {
   published(nodeId: string, row: Endpoint): void;
 }
 
+/** What decides for which services the proxies hold requests. */
+export interface HoldLinks {
+  isBetweenTasks(serviceId: string): boolean;
+  /** @param onChange called when the answer has changed although the service has not */
+  follow(onChange: (serviceId: string) => void): void;
+}
+
 export interface LinkServiceOptions extends Dependencies<"store" | "clock" | "identity" | "log"> {
   /** Takes the reports of broken paths. */
   readonly paths?: Pick<PathWatch, "heard" | "reported" | "forget" | "isSilent">;
   readonly proxies?: ProxyLinks | undefined;
   readonly routeChecks?: CheckLinks | undefined;
+  readonly holds?: HoldLinks | undefined;
   /** Called when a node has repaired what another program had changed, with one line that says what. */
   readonly onDrift?: (nodeId: string, text: string) => void;
   /** Called when a node loses its rows because its host answers no probes. */
@@ -126,6 +134,11 @@ export class LinkService {
     );
     this.#endWatch = end;
     this.#options.routeChecks?.follow((serviceId) => this.#refreshService(serviceId));
+    this.#options.holds?.follow((serviceId) => {
+      this.#refreshService(serviceId);
+      // The same transaction may have told the old task to stop, and its node must not hear of that first.
+      this.#send();
+    });
     this.#options.proxies?.followAccess(() => this.#flush.trigger());
     this.#cancelTakeoverTimeout = clock.after(TAKEOVER_TIMEOUT_MS, () => {
       for (const nodeId of [...this.#machine.expected]) this.#machine.standIn(nodeId, this.#storedRows(nodeId));
@@ -281,9 +294,10 @@ export class LinkService {
   #serviceChanged(service: Service): void {
     const { id, spec } = service;
     const claim = hasSinglePrimary(spec?.task) && this.#options.store.view((read) => CLAIMS.get(read, id)?.claim);
+    const { routeChecks, holds } = this.#options;
     const plain = this.#options.store.view((read) => isHeld(read, id))
       ? []
-      : serviceRows(service, this.#ingressId, this.#options.routeChecks?.requestsOf(id));
+      : serviceRows(service, this.#ingressId, routeChecks?.requestsOf(id), holds?.isBetweenTasks(id));
     const ofMesh = plain.find(({ networkId }) => networkId === this.#ingressId);
     this.#refused?.serviceChanged(id, ofMesh, this.#machine.revision + 1);
     const rows = plain.map((row) => (row === ofMesh && this.#refused?.amend(row)) || row);

@@ -12,10 +12,12 @@ export function serviceRows(
   service: Service,
   ingressId: string | undefined,
   requests?: readonly CheckRequest[],
+  isBetweenTasks = false,
 ): readonly ServiceRow[] {
   const ofRoutes = ingressId !== undefined && serviceRouting(service.spec)?.target ? [ingressId] : [];
   const networkIds = new Set([...ofRoutes, ...taskNetworkIds(service, ingressId)]);
+  const forProxies = { ...(requests && { checks: { requests } }), ...(isBetweenTasks && { isBetweenTasks }) };
   return [...networkIds]
     .flatMap((id) => serviceRow(service, id, id === ingressId) ?? [])
-    .map((row) => (requests && row.networkId === ingressId ? { ...row, checks: { requests } } : row));
+    .map((row) => (row.networkId === ingressId ? { ...row, ...forProxies } : row));
 }

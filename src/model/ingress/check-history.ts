@@ -3,7 +3,7 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Baseline_Route } from "../../api/generated/tswarm/v1/deployments.js";
 import { type CheckRequest, CheckResult } from "../../api/generated/tswarm/v1/route_checks.js";
 import { timestampMs } from "../../api/time.js";
-import { checkResults, fails, passes, storedResults } from "./check-results.js";
+import { awaitsFirstPass, checkResults, fails, passes, storedResults } from "./check-results.js";
 
 type Check = Pick<CheckRequest, "route" | "port" | "url" | "isCustom" | "isStrict">;
 
@@ -15,7 +15,8 @@ export function resultOf(check: Check, results: readonly CheckResult[] = []): Ch
 /** Returns the result with which a task's check begins, given those that the same task had before. */
 export function continuedResult(check: Check, known: readonly CheckResult[]): CheckResult {
   const before = resultOf(check, known);
-  const kept = before && hasSamePath(before, check) ? before : { isRequired: before?.isRequired && !before.hasPassed };
+  const demands = before && !before.hasPassed && { isRequired: before.isRequired, mustPassFirst: before.mustPassFirst };
+  const kept = before && hasSamePath(before, check) ? before : demands;
   return CheckResult.fromPartial({ ...kept, ...check, isStrict: check.isStrict });
 }
 
@@ -23,12 +24,14 @@ export function continuedResult(check: Check, known: readonly CheckResult[]): Ch
  * Returns the result with which a new task begins.
  * @param others the other tasks of its service
  * @param baseline what the check got before the running deployment, which counts for more than what it gets meanwhile
+ * @param isBetweenTasks whether the task is part of an update, an undo or a move, and no restart after a crash
  */
 export function inheritedResult(
   check: Check,
   task: Task,
   others: readonly Task[],
   baseline?: Pick<Baseline_Route, "works" | "goodStatus">,
+  isBetweenTasks = false,
 ): CheckResult {
   const earlier = others
     .toSorted((a, b) => timestampMs(b.meta?.createdAt) - timestampMs(a.meta?.createdAt))
@@ -48,7 +51,10 @@ export function inheritedResult(
       result.goodStatus !== 0 && hasSamePath(result, check) && specVersionOf(other) <= specVersionOf(task),
   );
   const isRequired = baseline ? baseline.works || running.some(({ result }) => passes(result)) : hasWorked;
-  return CheckResult.fromPartial({ ...check, isRequired, goodStatus: baseline?.goodStatus || good?.result.goodStatus });
+  const isUnproven = isBetweenTasks || earlier.slice(0, 1).some(({ result }) => awaitsFirstPass(result));
+  const mustPassFirst = (isRequired && isUnproven) || undefined;
+  const goodStatus = baseline?.goodStatus || good?.result.goodStatus;
+  return CheckResult.fromPartial({ ...check, isRequired, mustPassFirst, goodStatus });
 }
 
 export function specVersionOf({ specVersion }: Task): number {

@@ -83,9 +83,18 @@ export function isMajority(failing: number, serving: number): boolean {
   return 2 * failing > serving;
 }
 
+/**
+ * Whether a task gets no requests because it has yet to pass, even if no other task serves. One that answers 403 may be
+ * a site that its owner has locked, and that still admits some visitors.
+ */
+export function awaitsFirstPass({ mustPassFirst, hasPassed, status }: CheckResult): boolean {
+  return mustPassFirst === true && !hasPassed && status !== FORBIDDEN;
+}
+
 /** Whether the proxies use a task, as far as the results show it. @param ofRoute those of all tasks for its route */
 export function isInRotation(result: CheckResult, ofRoute: readonly CheckResult[]): boolean {
   if (passes(result)) return true;
+  if (awaitsFirstPass(result)) return false;
   const serving = ofRoute.filter(({ hasPassed }) => hasPassed);
   return result.hasPassed ? isMajority(serving.filter(fails).length, serving.length) : !serving.some(passes);
 }

@@ -6,7 +6,8 @@ import { ProxyFeed } from "../../../src/agent/ingress/proxy-feed.js";
 import { proxyServers } from "../../../src/agent/ingress/proxy-servers.js";
 import { ProxyUpdate } from "../../../src/api/generated/tswarm/v1/ingress.js";
 import { EndpointKind, EndpointState } from "../../../src/api/generated/tswarm/v1/link.js";
-import { BROKEN_LATER, PASSING } from "../../check-results.js";
+import type { CheckResult } from "../../../src/api/generated/tswarm/v1/route_checks.js";
+import { BROKEN_AT_START, BROKEN_LATER, PASSING, REQUIRED } from "../../check-results.js";
 import { endpoint, serviceRow } from "../network/rows.js";
 
 const INGRESS = { id: "n1", subnet: "10.0.1.0/24", gatewayPrefix: "10.0.1.1/24" };
@@ -14,6 +15,10 @@ const DRAINING = { state: EndpointState.ENDPOINT_DRAINING };
 const UNREACHABLE = { isUnreachable: true };
 const PASSES = { checks: { results: [{ ...PASSING, port: 80 }] } };
 const FAILS = { checks: { results: [{ ...BROKEN_LATER, port: 80 }] } };
+
+function ofUpdate(result: CheckResult): Partial<Endpoint> {
+  return { checks: { results: [{ ...result, port: 80, mustPassFirst: true }] } };
+}
 
 function row(index: number, over: Partial<Endpoint>): Endpoint {
   const own = { id: `t${index}/n1`, address: `10.0.1.1${index}`, mac: `02:42:0a:00:01:0${index}` };
@@ -31,6 +36,10 @@ const CASES: readonly (readonly [title: string, rows: readonly Partial<Endpoint>
   ["all stay when more than half fail", [FAILS, FAILS, PASSES], ["t0", "t1", "t2"]],
   ["only serving tasks count", [FAILS, { ...PASSES, ...DRAINING }, { ...PASSES, ...UNREACHABLE }], ["t0"]],
   ["another service's tasks do not count", [FAILS, { ...PASSES, serviceId: "canary" }], ["t0", "t1"]],
+  ["an update's only task is none before its first answer", [ofUpdate(REQUIRED)], []],
+  ["nor while it answers 500", [ofUpdate(BROKEN_AT_START), ofUpdate(BROKEN_AT_START)], []],
+  ["it is one once it has passed, also if it fails later", [ofUpdate(BROKEN_LATER)], ["t0"]],
+  ["it is one if it may be a locked site", [ofUpdate({ ...BROKEN_AT_START, status: 403 })], ["t0"]],
   ["a task without an HTTP port is not", [{ http: undefined }], []],
   ["a row of another network is not", [{ networkId: "n2" }], []],
   ["an ingress sandbox is not", [{ kind: EndpointKind.ENDPOINT_INGRESS_GATEWAY }], []],

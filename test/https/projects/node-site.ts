@@ -14,20 +14,23 @@ export function nodeImage(): Buffer {
  * Returns the files of a version. It answers what a `KeepAliveLoad` expects, and makes no allowance for updates: it
  * drops its connections on SIGTERM.
  * @param mailUrl the address that it calls for each wrong answer
+ * @param startMs how long it takes to listen
  */
-export function nodeSite({ labels }: Project, version: number, fault?: Fault, mailUrl?: string): Files {
+export function nodeSite({ labels }: Project, version: number, fault?: Fault, mailUrl?: string, startMs = 0): Files {
+  const mail = mailUrl === undefined ? "" : `http.get("${mailUrl}", (mail) => mail.resume()); `;
   const answer =
     typeof fault === "number"
-      ? `http.get("${mailUrl}", (mail) => mail.resume()); response.writeHead(${fault}).end();`
+      ? `${mail}response.writeHead(${fault}).end();`
       : `response.end(JSON.stringify({ version: "${version}", bodyBytes: body.length }));`;
   const server = `Error.stackTraceLimit = 50;
 const http = require("node:http");
 require("./routes.js");
 process.on("SIGTERM", () => process.exit(0));
-http.createServer(async (request, response) => {
+const server = http.createServer(async (request, response) => {
   const body = await require("node:stream/consumers").buffer(request);
   ${answer}
-}).listen(${PORT}, () => console.log("version ${version} listens"));
+});
+setTimeout(() => server.listen(${PORT}, () => console.log("version ${version} listens")), ${startMs});
 `;
   return {
     ...composeFile({ web: { build: ".", deploy: { labels } } }),
@@ -35,5 +38,14 @@ http.createServer(async (request, response) => {
     "server.js": server,
     "routes.js": 'require("./cart.js");\n',
     "cart.js": fault === "crash" ? 'require("left-pad");\n' : "",
+  };
+}
+
+/** Returns the files of a version that writes to a volume, so that its old task always stops first. */
+export function uploadsSite(project: Project, version: number, startMs: number, fault?: Fault): Files {
+  const web = { build: ".", volumes: ["uploads:/uploads"], deploy: { labels: project.labels } };
+  return {
+    ...nodeSite(project, version, fault, undefined, startMs),
+    ...composeFile({ web }, { volumes: { uploads: {} } }),
   };
 }

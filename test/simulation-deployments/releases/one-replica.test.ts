@@ -102,8 +102,26 @@ for (const [title, keys] of Object.entries(STOPS_FIRST)) {
     const file = { services: { web: routed({ ...BUILT, ...keys }) }, volumes: { uploads: {} } };
     await shop.given(file);
     shop.build("v2");
-    t.like(await shop.up(file), { status: 0, runs: { web: "v2" } });
+    t.like(await shop.up(file), { status: 0, failedVisits: 0, runs: { web: "v2" } });
     t.true(shop.lives("web v1")[0]!.endedMs! <= shop.lives("web v2")[0]!.startedMs);
+  });
+}
+
+const WITH_UPLOADS = {
+  services: { web: routed({ ...BUILT, volumes: ["uploads:/uploads"] }) },
+  volumes: { uploads: {} },
+};
+
+for (const [title, program] of Object.entries({
+  "crashes at once": crashing(100, NEVER),
+  "answers 500": { ...answering(500), bootMs: 5 * SECOND },
+  "answers 404": answering(404),
+})) {
+  scenario(`visitors of a service with a volume wait for the undo of a release that ${title}`, async (t, shop) => {
+    shop.define("v1", { bootMs: 5 * SECOND });
+    await shop.given(WITH_UPLOADS);
+    shop.build("v2", program);
+    t.like(await shop.up(WITH_UPLOADS), { status: 1, failedVisits: 0, runs: { web: "v1" } });
   });
 }
 

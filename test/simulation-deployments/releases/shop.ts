@@ -14,7 +14,7 @@ import { enterFileProcess } from "../projects/file-process.js";
 import { perform } from "../simulate.js";
 import type { SimulatedSite } from "../simulated-site.js";
 import { Trace } from "../trace.js";
-import { visit } from "../visitor.js";
+import { Visitors } from "../visitor.js";
 import type { File } from "./files.js";
 import { type Life, Processes } from "./processes.js";
 import { GOOD, MINUTE, NGINX, type Program, SECOND } from "./programs.js";
@@ -118,12 +118,13 @@ export class Shop {
   async tsctl(...words: readonly string[]): Promise<Outcome> {
     const { site, trace } = this;
     const beganMs = site.now();
-    const visits: number[] = [];
+    const visitors = new Visitors(site.hosts, site.state);
+    const visits = visitors.statuses;
     let timer: NodeJS.Timeout;
     const sendVisitor = (): void => {
-      const status = visit(site.hosts, this.#front);
-      if (status !== visits.at(-1)) trace.note(`  visitors get ${status}`);
-      visits.push(status);
+      const before = visits.at(-1);
+      visitors.send(this.#front, site.now());
+      if (visits.at(-1) !== before) trace.note(`  visitors get ${visits.at(-1)}`);
       timer = setTimeout(sendVisitor, VISIT_MS);
     };
     sendVisitor();
@@ -137,6 +138,7 @@ export class Shop {
     trace.note(`status ${status}\n${output.trimEnd().replace(/^/gm, "    | ")}`);
     if (interruptMs === undefined) await site.sleep(AFTERMATH_MS);
     clearTimeout(timer!);
+    visitors.end();
     const namesOf = (counts: (life: Life) => unknown) =>
       [...this.#processes.lives.values()]
         .filter(counts)

@@ -23,7 +23,7 @@ const START_FIRST = { deploy: { update_config: { order: "start-first" } } };
 const WAY_BACK = /tsctl stack rollback/;
 
 for (const [flags, web, answer] of [
-  [[], "v2", 500],
+  [[], "v2", 503],
   [[UNDO], "v1", 200],
 ] as const) {
   scenario(

@@ -1,4 +1,5 @@
 /** Decides which services of a project start their new task before the old one stops. The module is pure. */
+
 import type { Network, Node, Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import {
@@ -9,6 +10,7 @@ import {
 import { attempt } from "../../../async/attempt.js";
 import { ConstraintError, nodeMatches, parseConstraints } from "../../../model/constraint.js";
 import { serviceRouting } from "../../../model/ingress/http-routes.js";
+import { REQUEST_HOLD_MS } from "../../../model/ingress/request-hold.js";
 import { isLanNetwork } from "../../../model/network/lan-networks.js";
 import { isActive, isDown } from "../../../model/nodes/node-state.js";
 import { DEFAULT_UPDATE } from "../../../model/policy-defaults.js";
@@ -82,7 +84,9 @@ export function overlapLine(
     return `${name}: the new version starts while the old one still runs; to stop the old one first, set "${ORDER_KEY}: stop-first"`;
   if (replicas === 0 || (parallelism > 0 && (replicas ?? Number.POSITIVE_INFINITY) > parallelism)) return undefined;
   const obstacle = obstacleOf(service, stack, facts);
-  const effect = `${name} will be down for a moment, because`;
+  const hasPage = serviceRouting(spec)?.routes.every(({ fallback }) => fallback !== undefined);
+  const visitors = hasPage ? "visitors get its fallback" : `its requests wait for up to ${REQUEST_HOLD_MS / 1000} s`;
+  const effect = `${name} will be down for a moment (${visitors}), because`;
   if (obstacle && obstacle.key !== START_FIRST) {
     const advice = obstacle.key ? `; to avoid that, change "${obstacle.key}"` : "";
     return `${effect} ${obstacle.why}${advice}`;

@@ -11,10 +11,13 @@ import { taskTarget } from "../../../../model/ingress/http-targets.js";
 import { isTswarmAgent } from "../../../../model/labels/node-labels.js";
 import { stackOf } from "../../../../model/labels/stack-labels.js";
 import { CHECK_RESULTS_LABEL } from "../../../../model/labels/task-label.js";
+import { createdMs } from "../../../../model/task-states.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import { serviceName } from "../../../calls/names.js";
 import type { Feature } from "../../../feature.js";
+import { isMadeByUpdate } from "../../../orchestrator/task-marks.js";
 import { activeDeployment } from "../../stacks/deployments/records.js";
+import { betweenTasksUntilMs, serviceState } from "../between-tasks.js";
 import { routeTable } from "../route-table.js";
 import { ingressSettings } from "../settings.js";
 import { checkRequests } from "./requests.js";
@@ -45,11 +48,13 @@ function firstCheckResults(read: StoreReader, task: Task, node: Node): Readonly<
   const requests = checkRequests([service], routes, STRICT_CHECKS.servicesIn(read)).get(service.id) ?? [];
   const others = read.find("task", "service", service.id);
   const { baseline, restores } = activeDeployment(read, stackOf(service)) ?? {};
+  const isBetweenTasks = isMadeByUpdate(task) || betweenTasksUntilMs(serviceState(read, service)) > createdMs(task);
   const label = resultsLabel(
     requests.map((request) => {
       const before = baselineOf(baseline, serviceName(service), request);
       // A rollback may return to a version that never had the page.
-      return inheritedResult(request, task, others, before && restores ? { ...before, goodStatus: 0 } : before);
+      const counted = before && restores ? { ...before, goodStatus: 0 } : before;
+      return inheritedResult(request, task, others, counted, isBetweenTasks);
     }),
   );
   return label === undefined ? undefined : { [CHECK_RESULTS_LABEL]: label };
