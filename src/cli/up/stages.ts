@@ -19,7 +19,7 @@ import { withScales } from "./scale.js";
 import { withScaledToZero } from "./selection.js";
 import type { SelectionFacts, Stage, StageResult } from "./stage.js";
 import { showOtherSources } from "./stored-variables.js";
-import { checkTakeover, offerTakeover } from "./takeover.js";
+import { checkTakeover, offerTakeover } from "./takeover-stages.js";
 
 /** These see all services of the files, so that a service is planned alike whether or not others are deployed with it. */
 export const PROJECT_STAGES: readonly Stage[] = [
