@@ -3,6 +3,7 @@
 import type { Service } from "../api/generated/docker/swarmkit/v1/objects.js";
 import { isJob } from "../model/service-spec.js";
 import { staysUnhealthy } from "../model/verdict/answers.js";
+import { isLostAddress } from "../model/verdict/verdict.js";
 import { StopWait } from "../operations/convergence/stop-wait.js";
 import { currentTasks, type Progress, type ServiceView } from "../operations/convergence/view.js";
 import { removedError, specDifferences } from "./changed-services.js";
@@ -77,7 +78,7 @@ export class AppliedServices {
   }
 
   /**
-   * Returns the states of all services of the plan, and after them those of further services with a failing route.
+   * Returns the states of all services of the plan, and after them those of further services with a failing route or port.
    * @throws ClientError when a required service has failed
    */
   assess(view: StackView, nowMs: number): readonly RolloutServiceState[] {
@@ -166,9 +167,9 @@ export class AppliedServices {
       const error = applied.get(name)!.isCounted && this.#errorOf(one, judged.get(name), assessed, nowMs);
       if (error) this.#fail(one.planned, error);
     }
-    // A failing route is never tolerated, and may be that of a service which the plan leaves alone.
+    // A failing route or port is never tolerated, and may be that of a service which the plan leaves alone.
     for (const one of judged.values())
-      if (one.verdict.state === "failed" && one.verdict.cause.kind === "route")
+      if (one.verdict.state === "failed" && isLostAddress(one.verdict.cause))
         throw rolloutError(one, one.verdict, false);
     return judged;
   }
@@ -191,7 +192,7 @@ export class AppliedServices {
     all: readonly AssessedService[],
     nowMs: number,
   ): RolloutError | undefined {
-    if (judged?.verdict.state === "failed" && judged.verdict.cause.kind !== "route") {
+    if (judged?.verdict.state === "failed" && !isLostAddress(judged.verdict.cause)) {
       const remark = judged.verdict.cause.kind === "crash-loop" ? pendingText(all, name) : "";
       return rolloutError(judged, judged.verdict, wasDownBefore, remark);
     }

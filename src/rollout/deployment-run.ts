@@ -134,5 +134,13 @@ export function failureOf(error: Error): DeploymentFailure {
   const message = error.message.slice(0, MAX_MESSAGE_LENGTH);
   // The data must not hold what was cut from the message.
   const data = message === error.message ? (report ?? { kind: "other" }) : undefined;
-  return DeploymentFailure.fromPartial({ message, service, task, isOld, report: data, route: verdict?.route });
+  return DeploymentFailure.fromPartial({
+    message,
+    service,
+    task,
+    isOld,
+    report: data,
+    route: verdict?.route,
+    port: verdict?.port,
+  });
 }

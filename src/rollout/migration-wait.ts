@@ -1,13 +1,19 @@
 /** Keeps an undo from stopping a task that may be migrating its data. The other services go back meanwhile. */
 import { getOrAdd } from "../async/get-or-add.js";
 import { MAY_BE_MIGRATING } from "../model/status/update-wording.js";
-import { progressDeadlineMs } from "../model/updates/progress-deadline.js";
+import { deadlineText, progressDeadlineMs } from "../model/updates/progress-deadline.js";
 import type { ServiceView } from "../operations/convergence/view.js";
 import { ClientError } from "../operations/failure.js";
+import { serviceName } from "../operations/objects.js";
 import type { RolloutPlan } from "./steps.js";
 
-export function migrationText(service: string): string {
+function migrationText(service: string): string {
   return `the new version of service ${service} ${MAY_BE_MIGRATING}`;
+}
+
+export function migrationWaitText({ service }: ServiceView): string {
+  const deadline = deadlineText(progressDeadlineMs(service));
+  return `waiting for up to ${deadline}, because ${migrationText(serviceName(service))}`;
 }
 
 /** Says why the undo gives up, and what to check before a rollback by hand. */

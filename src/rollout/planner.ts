@@ -19,7 +19,7 @@ import { serviceName } from "../operations/objects.js";
 import { AppliedServices } from "./applied-services.js";
 import { checkUnchanged, hasPlannedSpec, removedError, specDifferences, specToWrite } from "./changed-services.js";
 import { Handovers } from "./handovers.js";
-import { MigrationWait, migrationText } from "./migration-wait.js";
+import { MigrationWait, migrationWaitText } from "./migration-wait.js";
 import { replacesTasks } from "./plan/service-change.js";
 import { isRolledBack } from "./progress/concurrent-changes.js";
 import { progressOf, wasStopped } from "./progress/service-progress.js";
@@ -154,7 +154,7 @@ export class RolloutPlanner {
     for (const [at, { progress, waitsFor }] of states.entries()) {
       if (progress || waitsFor.length > 0) continue;
       const { name } = services[at]!;
-      if (this.#migrations.holds(name, named.get(name), nowMs)) notes.push(`waiting, because ${migrationText(name)}`);
+      if (this.#migrations.holds(name, named.get(name), nowMs)) notes.push(migrationWaitText(named.get(name)!));
       else this.#ready.add(services[at]!);
     }
     const isReady = (name: string): boolean => [...this.#ready].some((one) => one.name === name);

@@ -87,7 +87,7 @@ export class RolloutError extends ClientError {
     /** What the message says, if the cluster has given up the service's update. */
     readonly report?: UpdateFailure,
     /** Set if the updater does not know this verdict yet, so that the service's update may still go on. */
-    readonly verdict?: { readonly updateCause: UpdateCause; readonly route?: FailedRoute },
+    readonly verdict?: { readonly updateCause: UpdateCause; readonly route?: FailedRoute; readonly port?: number },
   ) {
     super(message);
   }

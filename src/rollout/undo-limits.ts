@@ -32,7 +32,8 @@ export function undoObstacle(
   if (named && mayBeLocked(named.tasks))
     return `the 403 from service ${failure.service} may be a deliberate block, which a rollback would lift`;
   // After any other failure, the undo waits for such a task.
-  const hasTimedOut = !failure.service || failure.route || failure.report?.report?.cause?.kind === "deadline";
+  const hasTimedOut =
+    !failure.service || failure.route || failure.port || failure.report?.report?.cause?.kind === "deadline";
   const suspected = changes.filter(({ name }) => hasTimedOut && (failure.service || name) === name);
   const migrating = suspected.find(({ id }) => sparedBy(plan)(view.services.get(id)?.tasks ?? []));
   return migrating && migrationRefusal(migrating.name);

@@ -1,5 +1,6 @@
 /** A fake host. Its tasks follow the real agent's state machine, and behave as their versions say. */
 
+import { isDeepStrictEqual } from "node:util";
 import { nextAction } from "../../src/agent/worker/task-step.js";
 import type { Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeDescription, TaskState, TaskStatus } from "../../src/api/generated/docker/swarmkit/v1/types.js";
@@ -11,7 +12,10 @@ import type { CheckLinks } from "../../src/manager/link/link-service.js";
 import { taskTarget } from "../../src/model/ingress/http-targets.js";
 import * as Labels from "../../src/model/labels/node-labels.js";
 import { EXISTING_VOLUMES_LABEL } from "../../src/model/labels/task-label.js";
+import { publishedTcpPorts } from "../../src/model/ports/awaited-ports.js";
 import { ownerTaskId } from "../../src/model/sidecars.js";
+import { portNoteOf } from "../../src/model/status/task-facts.js";
+import type { PortNote } from "../../src/model/status/task-report.js";
 import { plainStep, writeReport } from "../../src/model/status/task-report.js";
 import { containerOf } from "../../src/model/workload.js";
 import { notFound } from "../../src/rpc/status-error.js";
@@ -28,6 +32,7 @@ interface Run {
   status: TaskStatus;
   process?: Process | undefined;
   /** A routed task has them while it takes requests. */
+  endPortWatch?: () => void;
   checks?: TaskChecks | undefined;
   /** The call to the runtime that is in progress. */
   call?: { readonly name: string; readonly cancel: () => void } | undefined;
@@ -118,9 +123,12 @@ export class Host {
   }
 
   async checkTask(taskId: string): Promise<CheckTaskResponse> {
-    const { process, checks } = this.#runs.get(taskId) ?? {};
-    if (!process) throw notFound(`the node has no network of task ${taskId}`);
-    return { isListening: this.programs.listens(process), results: (await checks?.checkNow()) ?? [] };
+    const run = this.#runs.get(taskId);
+    if (!run?.process) throw notFound(`the node has no network of task ${taskId}`);
+    const { process, checks } = run;
+    this.#watchPorts(run, process);
+    const ports = this.#portsOf(run, process);
+    return { isListening: this.programs.listens(process), ports, results: (await checks?.checkNow()) ?? [] };
   }
 
   assign(task: Task): void {
@@ -217,28 +225,36 @@ export class Host {
     if (process && state === TaskState.RUNNING && taskTarget(task)) {
       run.checks = new TaskChecks(task, (request) => this.programs.answer(process, request));
       run.checks.follow(this.#checkLinks!);
-      if (!this.programs.listens(process)) this.#noteSilence(run, process);
     }
+    if (process && state === TaskState.RUNNING) this.#watchPorts(run, process);
     this.#advance(run);
     if (run.status.state === state) this.#report(run);
     for (const other of this.#runs.values()) if (ownerTaskId(other.task) === task.id) this.#advance(other);
   }
 
-  /** Says in the task's status that nothing listens on its routed port, for as long as that is so. */
-  #noteSilence(run: Run, process: Process): void {
-    const { status, task } = run;
-    const ports = { silent: [`${taskTarget(task)!.port}/tcp`], listening: [], loopback: [] };
-    run.status = { ...status, ...writeReport({ step: plainStep(status.message), ports }) };
-    const look = (): void => {
-      if (!run.checks) return;
-      if (!this.programs.listens(process)) return void clock.after(LISTEN_POLL_MS, look);
-      run.status = { ...status, timestamp: timestampOf(clock.now()) };
-      this.#report(run);
-    };
-    look();
+  #portsOf({ task }: Run, process: Process): PortNote {
+    const wanted = [taskTarget(task)?.port ?? [], publishedTcpPorts(task).map(({ targetPort }) => targetPort)].flat();
+    const only = this.programs.portOf?.(process);
+    const open = this.programs.listens(process) ? (only === undefined ? wanted : [only]) : [];
+    const namesOf = (ports: readonly number[]): string[] => [...new Set(ports)].map((port) => `${port}/tcp`);
+    return { silent: namesOf(wanted.filter((port) => !open.includes(port))), listening: namesOf(open), loopback: [] };
+  }
+
+  /** Says in the task's status on which of its ports nothing listens, for as long as that is so. */
+  #watchPorts(run: Run, process: Process): void {
+    run.endPortWatch?.();
+    if (run.status.state !== TaskState.RUNNING) return;
+    const found = this.#portsOf(run, process);
+    const ports = found.silent.length > 0 ? found : undefined;
+    if (ports) run.endPortWatch = clock.after(LISTEN_POLL_MS, () => this.#watchPorts(run, process));
+    if (isDeepStrictEqual(ports, portNoteOf(run))) return;
+    const report = writeReport({ step: plainStep("running"), ...(ports && { ports }) });
+    run.status = { ...run.status, ...report, timestamp: timestampOf(clock.now()) };
+    this.#report(run);
   }
 
   #withdraw(run: Run): void {
+    run.endPortWatch?.();
     run.checks?.stop();
     run.checks = undefined;
   }

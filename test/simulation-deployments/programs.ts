@@ -20,6 +20,8 @@ export interface Programs {
   /** @returns the status; undefined refuses the connection */
   answer(process: Process, request: Request): number | undefined;
   listens(process: Process): boolean;
+  /** Without it, or its result, a program that listens has all the ports that its task needs. */
+  portOf?(process: Process): number | undefined;
   /** @returns undefined for a program that runs until it is stopped */
   exitOf(process: Process): Exit | undefined;
 }

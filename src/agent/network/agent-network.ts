@@ -32,6 +32,7 @@ import { serviceKey } from "./rows/row-table.js";
 import { servicePeers, unprovenPorts } from "./rows/service-peers.js";
 import {
   findSilentPorts,
+  listeningNames,
   type SandboxSockets,
   untilAlone,
   untilListening,
@@ -67,6 +68,8 @@ export class AgentNetwork implements TaskNetwork {
   readonly #rotation: OwnRotation;
   /** The changes of lists by task id, since one that waits for a name server must not overtake a later one. */
   readonly #listChanges = new KeyedQueue();
+  /** What renews the note on the ports of each task that was activated, by its id. */
+  readonly #portWatches = new Map<string, ActivateOptions["lookAtPorts"]>();
   #unsubscribe: () => void = () => {};
   /** Settles when the kernel has the virtual addresses of all services that the resolver knows. */
   #servicesApplied: Promise<void> = Promise.resolve();
@@ -248,6 +251,7 @@ export class AgentNetwork implements TaskNetwork {
   }
 
   async activate(task: Task, options: ActivateOptions = {}): Promise<void> {
+    this.#portWatches.set(task.id, options.lookAtPorts);
     if (this.#records.taskIn(task.id, EndpointState.ENDPOINT_ACTIVE)) {
       this.#startChecks(task);
     } else {
@@ -324,6 +328,7 @@ export class AgentNetwork implements TaskNetwork {
   async release(taskId: string): Promise<void> {
     this.withdraw(taskId);
     this.#rotation.forget(taskId);
+    this.#portWatches.delete(taskId);
     if (!this.#tasks.has(taskId)) return;
     await this.#options.names.remove(taskId);
     this.#tasks.delete(taskId);
@@ -343,6 +348,13 @@ export class AgentNetwork implements TaskNetwork {
     const local = this.#tasks.get(task.id)?.task;
     if (!local || networkOfNode(task) === "host") return undefined;
     return findSilentPorts(local, this.#options, this.#admission.awaitedPorts(task.id));
+  }
+
+  /** Reads a task's listeners. Its status gets the result too, because no watch notices a listener that has ended. */
+  portsNow(task: LocalTask): PortNote {
+    this.#portWatches.get(task.id)?.();
+    const note = findSilentPorts(task, this.#options, this.#admission.awaitedPorts(task.id));
+    return note ?? { silent: [], listening: listeningNames(task.id, this.#options), loopback: [] };
   }
 
   /** Releases the sandboxes of tasks that the worker does not know any more. */

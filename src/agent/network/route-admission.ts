@@ -68,7 +68,7 @@ export class RouteAdmission {
     this.#awaited.delete(taskId);
   }
 
-  async #watch(taskId: string, { signal, onAdmitted }: ActivateOptions): Promise<void> {
+  async #watch(taskId: string, { signal, lookAtPorts }: ActivateOptions): Promise<void> {
     const begunMs = systemClock.steady();
     let problem = "";
     while (this.#awaited.has(taskId) && !signal?.aborted) {
@@ -81,7 +81,7 @@ export class RouteAdmission {
         if (message !== problem) this.#warn(taskId, message);
         problem = message;
       });
-      if (this.awaitedPorts(taskId).length < before.length) onAdmitted?.();
+      if (this.awaitedPorts(taskId).length < before.length) lookAtPorts?.();
     }
   }
 

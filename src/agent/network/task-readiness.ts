@@ -105,9 +105,13 @@ export function findSilentPorts(
   if (silent.length === 0) return undefined;
   return {
     silent: portNames(silent),
-    listening: sockets.servedPorts ? portNames(portList(sockets.servedPorts(id))) : [],
+    listening: listeningNames(id, sockets),
     loopback: portNames(sockets.loopbackPorts?.(id, silent) ?? []),
   };
+}
+
+export function listeningNames(taskId: string, { servedPorts }: SandboxSockets): readonly string[] {
+  return servedPorts ? portNames(portList(servedPorts(taskId))) : [];
 }
 
 /**

@@ -18,8 +18,8 @@ export interface ActivateOptions {
   readonly exposesPorts?: boolean | undefined;
   /** Ends the wait for the task's ports; the task then stays out of rotation. */
   readonly signal?: AbortSignal;
-  /** Called when the proxies get a routed port on which the task did not listen at first. */
-  readonly onAdmitted?: () => void;
+  /** Called when the note on the task's silent ports may be out of date. */
+  readonly lookAtPorts?: () => void;
 }
 
 export interface DrainOptions {
@@ -163,7 +163,7 @@ export class SandboxLifecycle {
   }
 
   async activate(task: Task, options?: ActivateOptions): Promise<void> {
-    await this.#network.activate(task, { ...options, onAdmitted: () => this.#watchPorts(task, "now") });
+    await this.#network.activate(task, { ...options, lookAtPorts: () => this.#watchPorts(task, "now") });
     if (!options?.signal?.aborted) this.#watchPorts(task, "now");
   }
 
@@ -191,9 +191,9 @@ export class SandboxLifecycle {
       try {
         this.#current = await this.#network.connect(task());
         if (this.#updated) await this.#network.setAllowLists?.(this.#updated);
-        const onAdmitted = () => this.#watchPorts(task(), "now");
+        const lookAtPorts = () => this.#watchPorts(task(), "now");
         if (!this.#hasEnded) onConnected();
-        if (!this.#hasEnded) await this.#network.activate(task(), { signal: this.#detached.signal, onAdmitted });
+        if (!this.#hasEnded) await this.#network.activate(task(), { signal: this.#detached.signal, lookAtPorts });
         this.#connected = true;
         this.#watchPorts(task(), "soon");
         break;

@@ -9,6 +9,7 @@ import type { ServiceVerdict } from "../../api/generated/tswarm/v1/verdicts.js";
 import { humanDuration, timestampMs } from "../../api/time.js";
 import { authorText } from "../../model/history/author.js";
 import { answerText } from "../../model/ingress/check-results.js";
+import { lostListenerText } from "../../model/ports/awaited-ports.js";
 import { stepValues, withoutValues } from "../../model/secrets/hidden-values.js";
 import { blockerAdvice, blockerText, isOver, undoOutcome } from "../../model/stacks/deployments.js";
 import { readUpdateFailure } from "../../model/status/update-report.js";
@@ -123,9 +124,10 @@ function verdictOn({ stack, verdicts }: Deployment, name: string): ServiceVerdic
 
 /** Says what keeps a version from being good, as the leader has stored it. */
 function faultText({ tasks }: ClusterSnapshot, verdict: ServiceVerdict | undefined): string | undefined {
-  const { kind, taskId = "", check } = verdict?.cause ?? {};
+  const { kind, taskId = "", check, port } = verdict?.cause ?? {};
   const task = verdict?.state === "starting" ? tasks.get(taskId) : undefined;
   if (task && check) return `task ${taskName(task)} ${answerText(check)}`;
+  if (task && port) return `task ${taskName(task)} ${lostListenerText(task, port)}`;
   return task && kind === "unhealthy" ? `task ${taskName(task)} is unhealthy` : undefined;
 }
 

@@ -10,6 +10,7 @@ import { serviceRouting } from "../../model/ingress/http-routes.js";
 import { silentRoutedPorts } from "../../model/ingress/silent-routes.js";
 import { CHECK_RESULTS_LABEL, taskLabel } from "../../model/labels/task-label.js";
 import { drainTimeoutMs } from "../../model/network/service-traffic.js";
+import { silentAwaitedPorts } from "../../model/ports/awaited-ports.js";
 import { isStoppedByUser } from "../../model/stacks/user-stop.js";
 import { awaitedChecks } from "../../model/updates/awaited-checks.js";
 import { awaitedSibling } from "../../model/volumes/surplus-replicas.js";
@@ -405,9 +406,10 @@ function silentPortsIn(rules: ServiceRules, cluster: ServiceStoreView): (task: T
     const unpassed = awaitedChecks(task, wanted !== undefined && rules.isOnTrial(task));
     const silent = silentRoutedPorts(task, wanted);
     const ports = unpassed.length > 0 ? [...new Set([...silent, ...unpassed.map(({ port }) => port)])] : silent;
-    if (ports.length === 0) return ports;
+    const published = silentAwaitedPorts(task);
+    if (ports.length === 0) return published;
     isProxied ??= cluster.isProxied?.(service.id) ?? false;
-    return isProxied ? ports : [];
+    return isProxied ? [...new Set([...ports, ...published])] : published;
   };
 }
 

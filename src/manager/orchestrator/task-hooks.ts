@@ -63,6 +63,8 @@ export interface TaskHooks extends NodeNeeds {
   readonly strictChecks?: StrictChecks;
   /** Returns what the running deployment of its stack means for a service. The answer is costly. */
   planFacts?(read: StoreReader, service: Service): PlanFacts | undefined;
+  /** Runs in the same transaction. @returns the label that says on which published ports the task has to listen */
+  awaitedPorts?(read: StoreReader, task: Task): Readonly<Record<string, string>> | undefined;
   readonly binding?: VolumeBinding;
   readonly companions?: Companions;
   /** The nodes whose ports 80 and 443 are taken, and the kind of the records that decide it. */

@@ -18,6 +18,7 @@ import { answerText, fails } from "../../model/ingress/check-results.js";
 import { serviceRouting } from "../../model/ingress/http-routes.js";
 import { silentPortsText } from "../../model/ingress/silent-routes.js";
 import { acceptsTasks } from "../../model/nodes/node-state.js";
+import { lostListenerText, silentAwaitedPorts } from "../../model/ports/awaited-ports.js";
 import {
   type Blocker,
   readUpdate,
@@ -138,10 +139,12 @@ function preparedMs(task: Task): number {
   return stateOf(task) === TaskState.PREPARING && !task.status?.err ? changedMs(task) : 0;
 }
 
-/** Says why a running task does not serve its routes. */
+/** Says why a running task does not serve its routes or its published ports. */
 function routeBlocker({ spec }: Service, task: Task): Blocker | undefined {
   const silence = silentPortsText(task, serviceRouting(spec)?.target);
   if (silence) return { kind: "route", taskId: task.id, text: silence };
+  const [port] = silentAwaitedPorts(task);
+  if (port) return { kind: "check", taskId: task.id, text: lostListenerText(task, port) };
   const check = awaitedChecks(task, true).find(fails);
   return check && { kind: "check", taskId: task.id, text: answerText(check) };
 }

@@ -313,11 +313,12 @@ export class Scheduler implements Reconciler {
     if (annotations === "refused") return;
     const named = this.features.claimHostname?.(tx, task, this.features);
     const checked = this.features.firstCheckResults?.(tx, task, current);
+    const awaited = this.features.awaitedPorts?.(tx, task);
     tx.update("task", {
       ...task,
       annotations:
-        annotations && (named || checked)
-          ? { ...annotations, labels: { ...annotations.labels, ...named, ...checked } }
+        annotations && (named || checked || awaited)
+          ? { ...annotations, labels: { ...annotations.labels, ...named, ...checked, ...awaited } }
           : annotations,
       nodeId: entry.id,
       assignedGenericResources: generic,

@@ -15,6 +15,8 @@ export const NEVER_HEALTHY_LABEL = "tswarm.never-healthy";
 export const RAN_WELL_LABEL = "tswarm.ran-well";
 /** The label with the results of a task's route checks; see check-results.ts. */
 export const CHECK_RESULTS_LABEL = "tswarm.check-results";
+/** The label of a task that has to listen on ports that had a listener before its release; see awaited-ports.ts. */
+export const AWAITED_PORTS_LABEL = "tswarm.awaited-ports";
 /** The label of a task whose pinned volumes hold data already. It lists their names, separated by commas; the node must not create them anew. */
 export const EXISTING_VOLUMES_LABEL = "tswarm.existing-volumes";
 

@@ -50,7 +50,7 @@ export function undoesFailure(plan: DeploymentPlan, deployment: Deployment, fail
   const routes = deployment.baseline?.routes.filter(({ service }) => service === failure.service) ?? [];
   const wasBroken = routes.length > 0 && routes.every(({ works, goodStatus }) => !works && goodStatus !== 0);
   if (failure.isOld || failure.route?.wasBroken || (plan.isDefaultUndo && wasBroken)) return false;
-  return wouldUndo(plan, deployment) && !(failure.route && isPruning(deployment));
+  return wouldUndo(plan, deployment) && !((failure.route || failure.port) && isPruning(deployment));
 }
 
 /** Returns the state of the release when its deployment leaves RUNNING; undefined when the release stays as it is. */

@@ -4,7 +4,9 @@ import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { CheckResult } from "../../api/generated/tswarm/v1/route_checks.js";
 import { resultOf, specVersionOf } from "../ingress/check-history.js";
 import { answersWrongly, checkResults, FORBIDDEN, fails, isInRotation, passes } from "../ingress/check-results.js";
+import { isSilentAt, silentAwaitedPorts } from "../ports/awaited-ports.js";
 import { portNoteOf } from "../status/task-facts.js";
+import { isRunningWanted } from "../task-states.js";
 
 /**
  * Returns the checks that keep a task from replacing another one.
@@ -26,10 +28,10 @@ export function countsAsRunning(task: Task): boolean {
 
 /**
  * Whether a task of the newest version may be migrating its data: it runs, and its check has had nothing but 502, 503,
- * 504 or silence.
+ * 504 or silence. So may one that has to listen on a published port, and listens nowhere yet.
  */
 export function mayBeMigrating(tasks: readonly Task[]): boolean {
-  return startingChecks(tasks).length > 0;
+  return startingChecks(tasks).length > 0 || hasSilentStart(tasks);
 }
 
 /**
@@ -39,6 +41,7 @@ export function mayBeMigrating(tasks: readonly Task[]): boolean {
 export function mayRunSchemaMigration(tasks: readonly Task[]): boolean {
   const newest = newestVersion(tasks);
   const older = tasks.filter((task) => specVersionOf(task) < newest);
+  if (hasSilentStart(tasks) && !older.some(isRunningWanted)) return true;
   return startingChecks(tasks).some(
     (check) => !older.flatMap((task) => resultOf(check, checkResults(task)) ?? []).some(passes),
   );
@@ -60,11 +63,21 @@ function startingChecks(tasks: readonly Task[]): readonly CheckResult[] {
     );
 }
 
+function hasSilentStart(tasks: readonly Task[]): boolean {
+  const newest = newestVersion(tasks);
+  return tasks.some(
+    (task) => specVersionOf(task) === newest && silentAwaitedPorts(task).length > 0 && !listensOnTcp(task),
+  );
+}
+
+function listensOnTcp(task: Task): boolean {
+  const { listening = [], loopback = [] } = portNoteOf(task) ?? {};
+  return [...listening, ...loopback].some((one) => one.endsWith("/tcp"));
+}
+
 /** A program that has opened other ports instead of the checked one has started, with a wrong setting. */
 function listensElsewhere(task: Task, { port }: CheckResult): boolean {
-  const { silent = [], listening = [], loopback = [] } = portNoteOf(task) ?? {};
-  const checked = `${port}/tcp`;
-  return silent.includes(checked) && [...listening, ...loopback].some((one) => one.endsWith("/tcp"));
+  return isSilentAt(portNoteOf(task), port) && listensOnTcp(task);
 }
 
 function newestVersion(tasks: readonly Task[]): number {

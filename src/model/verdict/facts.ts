@@ -3,6 +3,7 @@ import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objec
 import type { UpdateConfig_FailureAction as FailureAction } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Baseline } from "../../api/generated/tswarm/v1/deployments.js";
 import type { CheckResult } from "../../api/generated/tswarm/v1/route_checks.js";
+import type { PortNote } from "../status/task-report.js";
 
 export interface VersionFacts {
   readonly service: Service;
@@ -11,6 +12,7 @@ export interface VersionFacts {
   readonly update?: UpdateFacts | undefined;
   readonly tasks?: TaskFacts | undefined;
   readonly routes?: RouteFacts | undefined;
+  readonly listeners?: ListenerFacts | undefined;
   /** Absent outside of a deployment. */
   readonly release?: ReleaseFacts | undefined;
 }
@@ -53,6 +55,17 @@ export interface RouteFacts {
   readonly isFresh: boolean;
   /** Whether the release has given the service new tasks. */
   readonly hasNewTasks: boolean;
+}
+
+export interface TaskListeners {
+  readonly task: Task;
+  /** Undefined if the task's status says that it listens on all its ports. */
+  readonly note: PortNote | undefined;
+}
+
+export interface ListenerFacts extends Pick<RouteFacts, "baseline" | "isFresh"> {
+  /** The running tasks that have the service's present specification, without standbys. */
+  readonly tasks: readonly TaskListeners[];
 }
 
 /** What a deployment's plan means for one of its services. The updater gets it too. */

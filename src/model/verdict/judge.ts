@@ -8,6 +8,7 @@ import { checkFaults, healthFaults, routeFaults } from "./answers.js";
 import { countCrashes, crashFaults } from "./crashes.js";
 import { deadEnd } from "./dead-ends.js";
 import type { VersionFacts } from "./facts.js";
+import { listenerFaults } from "./listeners.js";
 import type { Fault, Verdict } from "./verdict.js";
 
 /**
@@ -24,6 +25,7 @@ export function judge(facts: VersionFacts, nowMs: number, before?: Trial): Verdi
     ...healthFaults(facts),
     ...crashFaults(facts, crashes, newCrashes),
     ...routeFaults(facts),
+    ...listenerFaults(facts),
   ];
   const timed = faults.map((fault) => timeFault(fault, nowMs, before));
   const trial = { crashes, clocks: timed.flatMap(({ clock }) => clock ?? []) };

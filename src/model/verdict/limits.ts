@@ -7,7 +7,7 @@ export const LIMITS = {
    * `progressDeadlineSeconds` of a Kubernetes Deployment.
    */
   progressMs: 600_000,
-  /** An answer that no start explains, such as 500. */
+  /** An answer that no start explains, such as 500, or a listener in another place than the published one. */
   wrongAnswerMs: 60_000,
   /** The same while the proxy holds the visitors. Two stops and two starts have to fit into the rest of the hold. */
   wrongAnswerInHoldMs: REQUEST_HOLD_MS / 4,

@@ -17,8 +17,15 @@ export type Cause =
   | { readonly kind: "unhealthy"; readonly taskId: string }
   /** A task has yet to pass a check without which it does not count as started. */
   | { readonly kind: "check"; readonly taskId: string; readonly check: CheckResult }
+  /** A published port that had a listener has none. `port` is that of the task. */
+  | { readonly kind: "port"; readonly taskId: string; readonly port: number }
   /** A route does not work. If it did not work before the release either, an undo is of no use. */
   | { readonly kind: "route"; readonly taskId: string; readonly check: CheckResult; readonly wasBroken: boolean };
+
+/** Whether a service does not serve what it served before the release, although its tasks may all run. */
+export function isLostAddress(cause: Cause | undefined): cause is Extract<Cause, { kind: "route" | "port" }> {
+  return cause?.kind === "route" || cause?.kind === "port";
+}
 
 /** Something that keeps a version from being good, and fails it once it has lasted for its time. */
 export interface Fault {

@@ -5,6 +5,7 @@ import type { CheckResult } from "../../api/generated/tswarm/v1/route_checks.js"
 import { answerText, hasAnswer } from "../../model/ingress/check-results.js";
 import { routeLabel, serviceRouting } from "../../model/ingress/http-routes.js";
 import { silentRouteText } from "../../model/ingress/silent-routes.js";
+import { lostListenerText } from "../../model/ports/awaited-ports.js";
 import { illnessOf } from "../../model/readiness/readiness.js";
 import { isJob } from "../../model/service-spec.js";
 import { writeAdvice } from "../../model/status/refusal.js";
@@ -36,6 +37,11 @@ export function failureText({ cause, limitMs }: Pick<FailedVerdict, "cause" | "l
       const advice = `if that is expected, set the label ${routeLabel(cause.check.route, "check")} to another path, or to none`;
       const missed = `service ${name} has not passed its route check in ${deadlineText(limitMs)}`;
       return `${missed}; the ${subject} ${checkText(service, task, cause.check)}; ${advice}`;
+    }
+    case "port": {
+      const missed = `a published port of service ${name} has had no listener for ${deadlineText(limitMs)}, although it had one before`;
+      const advice = "correct the program or the published port, or remove the port if it is no longer used";
+      return `${missed}; the ${subject} ${lostListenerText(task, cause.port)}; ${advice}`;
     }
     case "unhealthy": {
       const advice = "correct the healthcheck, or set its start_period if the service starts slowly";

@@ -1,11 +1,12 @@
 /** What a rollout has observed for the judge, and what the verdicts mean for its progress, its error and its record. */
 import { type Trial, VerdictCause, type Verdicts } from "../../api/generated/tswarm/v1/verdicts.js";
 import { answerText } from "../../model/ingress/check-results.js";
+import { lostListenerText } from "../../model/ports/awaited-ports.js";
 import type { UpdateCause } from "../../model/status/update-report.js";
 import { deadlineText } from "../../model/updates/progress-deadline.js";
 import { crashTolerance } from "../../model/verdict/crashes.js";
 import type { VersionFacts } from "../../model/verdict/facts.js";
-import type { FailedVerdict, Verdict } from "../../model/verdict/verdict.js";
+import { type Cause, type FailedVerdict, isLostAddress, type Verdict } from "../../model/verdict/verdict.js";
 import { endedUpdate } from "../../operations/convergence/assess.js";
 import { checkText, failureText, taskOf } from "../../operations/convergence/verdict-text.js";
 import type { Progress, ServiceView } from "../../operations/convergence/view.js";
@@ -45,12 +46,18 @@ export interface Judged {
   readonly progress: Progress;
 }
 
-/** A service whose tasks all run is still waited for while its route fails. */
+/** A service whose tasks all run is still waited for while its route fails, or its published port has no listener. */
 export function withWait(progress: Progress, { cause }: Verdict, view: ServiceView): Progress {
-  if (!progress.converged || cause?.kind !== "route") return progress;
-  const reason = `it ${checkText(view.service, taskOf(cause, view)!, cause.check)}`;
+  if (!progress.converged || !isLostAddress(cause)) return progress;
+  const reason = `it ${lossText(cause, view)}`;
   const slot = { key: "", slot: 0, nodeId: "", state: undefined, reason, isAdvice: true };
   return { ...progress, converged: false, slots: [slot] };
+}
+
+/** Completes "the task …". */
+function lossText(cause: Extract<Cause, { kind: "route" | "port" }>, view: ServiceView): string {
+  const task = taskOf(cause, view)!;
+  return cause.kind === "route" ? checkText(view.service, task, cause.check) : lostListenerText(task, cause.port);
 }
 
 /** @param isOld see {@link RolloutError} @param remark follows the cause in the message */
@@ -59,21 +66,15 @@ export function rolloutError(judged: Judged, verdict: FailedVerdict, isOld: bool
   const { cause, limitMs } = verdict;
   const name = serviceName(view.service);
   const message = failureText(verdict, view) + remark;
-  if (cause.kind === "route") {
-    const { taskId, check, wasBroken } = cause;
+  if (isLostAddress(cause)) {
     const task = taskOf(cause, view)!;
-    const shown = {
-      id: taskId,
-      name: taskName(task),
-      nodeId: task.nodeId,
-      reason: checkText(view.service, task, check),
-    };
-    const blocker = { kind: "check", taskId, text: answerText(check) } as const;
+    const shown = { id: task.id, name: taskName(task), nodeId: task.nodeId, reason: lossText(cause, view) };
+    const text = cause.kind === "route" ? answerText(cause.check) : shown.reason;
+    const blocker = { kind: "check", taskId: task.id, text } as const;
     const updateCause: UpdateCause = { kind: "deadline", deadline: deadlineText(limitMs), blocker };
-    return new RolloutError(message, name, shown, false, undefined, {
-      updateCause,
-      route: { result: check, wasBroken },
-    });
+    const lost =
+      cause.kind === "route" ? { route: { result: cause.check, wasBroken: cause.wasBroken } } : { port: cause.port };
+    return new RolloutError(message, name, shown, false, undefined, { updateCause, ...lost });
   }
   const report = cause.kind === "update-ended" ? endedUpdate(view) : undefined;
   // An update that has waited for a database is still in progress. Any other has had the failures that it allows.

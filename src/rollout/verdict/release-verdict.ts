@@ -7,7 +7,7 @@ import type { Baseline, StackChange } from "../../api/generated/tswarm/v1/deploy
 import type { Trial, Verdicts } from "../../api/generated/tswarm/v1/verdicts.js";
 import { CHECK_TIMEOUT_MS } from "../../model/ingress/check-results.js";
 import { SLOW_ROLLBACK } from "../../model/status/update-wording.js";
-import type { RouteFacts } from "../../model/verdict/facts.js";
+import type { ListenerFacts, RouteFacts } from "../../model/verdict/facts.js";
 import { judge } from "../../model/verdict/judge.js";
 import { withDeadline } from "../../operations/convergence/assess.js";
 import { taskFacts } from "../../operations/convergence/assess-completed.js";
@@ -17,6 +17,7 @@ import type { StackView } from "../progress/stack-view.js";
 import { RolloutError, type RolloutPlan, type RolloutRound, type RolloutStep } from "../steps.js";
 import { excusesOf } from "./excuses.js";
 import { type Judged, type RoundFacts, rolloutError, storedVerdicts, withWait } from "./judged.js";
+import { listenersOf } from "./port-listeners.js";
 import { planFacts, plannedService, startsTasks } from "./restarts.js";
 import { answersByRoute, baselineNow, type FreshAnswers, lostPageWarnings, tasksToAsk } from "./route-answers.js";
 
@@ -101,7 +102,7 @@ export class ReleaseVerdict {
     const check = this.#check(view, BASELINE_WAIT_MS);
     if (check) return check;
     const baseline = baselineNow(view, this.#fresh);
-    if (baseline.routes.length > 0) return { kind: "note-baseline", baseline };
+    if (baseline.routes.length + baseline.ports.length > 0) return { kind: "note-baseline", baseline };
     this.#baseline = baseline;
     return undefined;
   }
@@ -121,6 +122,7 @@ export class ReleaseVerdict {
         isConverged: progress.converged,
         tasks: applied?.isCounted ? { ...taskFacts(view, progress), needsHealth: applied.needsHealth } : undefined,
         routes: written && this.#routeFacts(view, written),
+        listeners: written && this.#listenerFacts(view),
         release: {
           ...planFacts(this.#plan, view.service, applied?.isWritten ?? false),
           isKnownToUpdater: this.#isOnLeader,
@@ -204,6 +206,11 @@ export class ReleaseVerdict {
     const hasNewTasks = written.has(view.service.id) && startsAnew;
     const isFresh = this.#fresh !== undefined;
     return { answers, upToDate: view.upToDate, baseline: this.#baseline, isFresh, hasNewTasks };
+  }
+
+  #listenerFacts(view: ServiceView): ListenerFacts {
+    const tasks = listenersOf(view, this.#fresh).filter(({ task }) => view.upToDate.has(task.id));
+    return { tasks, baseline: this.#baseline, isFresh: this.#fresh !== undefined };
   }
 
   #check(view: StackView, waitMs: number): RolloutStep | undefined {

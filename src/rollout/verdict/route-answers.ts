@@ -12,11 +12,13 @@ import {
   passes,
   storedResults,
 } from "../../model/ingress/check-results.js";
+import { portNoteOf } from "../../model/status/task-facts.js";
 import { createdMs, isWanted } from "../../model/task-states.js";
 import type { TaskAnswer } from "../../model/verdict/facts.js";
 import type { ServiceView } from "../../operations/convergence/view.js";
 import { serviceName } from "../../operations/objects.js";
 import type { StackView } from "../progress/stack-view.js";
+import { portsWithListener, publishingTasks } from "./port-listeners.js";
 
 /** What nodes have just answered, by the ids of their tasks. */
 export type FreshAnswers = ReadonlyMap<string, CheckTaskResponse>;
@@ -26,9 +28,9 @@ const MAX_ASKED_TASKS = 8;
 
 /** Lists the tasks to ask for fresh answers. Those that do not pass come first. */
 export function tasksToAsk({ services }: StackView): readonly Task[] {
-  const rank = (task: Task): number => Number(checkResults(task).every(passes));
+  const rank = (task: Task): number => Number(checkResults(task).every(passes) && !portNoteOf(task));
   return [...services.values()].flatMap((view) =>
-    checkedTasks(view)
+    [...new Set([...checkedTasks(view), ...publishingTasks(view)])]
       .sort((a, b) => rank(a) - rank(b))
       .slice(0, MAX_ASKED_TASKS),
   );
@@ -54,7 +56,7 @@ export function baselineNow({ services }: StackView, fresh: FreshAnswers | undef
       ? running.map((results) => entryOf(results, results.some(passes)))
       : lastResults(view).map((result) => entryOf([result], false));
   });
-  return { routes };
+  return { routes, ports: [...services.values()].flatMap((view) => portsWithListener(view, fresh)) };
 }
 
 /** Warns of the routes that have lost their page, where that passes the check. */

@@ -53,6 +53,10 @@ export class Processes implements Programs, Observer {
     return process.role !== "migration" && !SILENT.includes(process.service) && this.#ageOf(process) >= bootMs;
   }
 
+  portOf(process: Process): number | undefined {
+    return this.#programOf(process).port?.(this.#ageOf(process));
+  }
+
   answer(process: Process, request: Request): number | undefined {
     if (!this.listens(process)) return undefined;
     const { checks } = this.lives.get(process)!;

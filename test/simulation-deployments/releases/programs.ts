@@ -14,6 +14,8 @@ export interface Situation {
 export interface Program {
   /** Without it, the program answers 200. */
   readonly answer?: (situation: Situation) => number;
+  /** The only port on which it listens. Without it, it has all that are routed or published. */
+  readonly port?: (ageMs: number) => number;
   /** The time until it listens. */
   readonly bootMs?: number;
   /** Is asked once for each task, when it is running. @returns the time until it crashes; undefined if it does not */

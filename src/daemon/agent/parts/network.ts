@@ -53,14 +53,16 @@ export function network({ options, dataPlane, facts, parts }: PartContext): Part
     onNode: (node) => offers.onNode(node),
     handlers: [
       unaryHandler(AddressCheckService.checkTask, async ({ taskId }) => {
-        if (!offers.tasks.some(({ id }) => id === taskId))
+        const task = offers.tasks.find(({ id }) => id === taskId);
+        if (!task)
           throw notFound(
             `the node has no network set up for task ${taskId}; the task may not have started yet, or may have ended`,
           );
-        const { tcp, udp } = servedPorts(sandboxNamespace(nodeId, taskId));
+        const ports = offers.portsNow(task);
         return {
           results: (await offers.routeChecks?.checkNow(taskId)) ?? [],
-          isListening: tcp.length + udp.length > 0,
+          isListening: ports.listening.length > 0,
+          ports,
         };
       }),
     ],

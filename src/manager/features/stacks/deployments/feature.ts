@@ -1,7 +1,9 @@
 /** The leader carries out the deployments of stacks. See docs/design/deployments.md. */
-import type { Service } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
+
+import type { Service, Task } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import { DeploymentsService, Deployment_State as State } from "../../../../api/generated/tswarm/v1/deployments.js";
 import { stackOf } from "../../../../model/labels/stack-labels.js";
+import { awaitedPortsLabel } from "../../../../model/ports/awaited-ports.js";
 import { isOver } from "../../../../model/stacks/deployments.js";
 import type { PlanFacts } from "../../../../model/verdict/facts.js";
 import { planFacts } from "../../../../rollout/verdict/restarts.js";
@@ -39,7 +41,7 @@ export const STACK_DEPLOYMENTS: Feature<LeaderDeployments> = {
   afterRestore: interruptAll,
   // The manager may have been behind, and their writes would end the holds of what the nodes have since got.
   afterForcedStart: interruptAll,
-  tasks: { planFacts: factsOfRunningPlan },
+  tasks: { planFacts: factsOfRunningPlan, awaitedPorts },
   record: recordRemovals,
   leader: (context) => new LeaderDeployments(context),
   rpcs: [
@@ -70,6 +72,11 @@ function factsOfRunningPlan(read: StoreReader, service: Service): PlanFacts | un
   const isPlanned = plan.services.some(({ name, spec }) => name === serviceName(service) && spec !== undefined);
   const isRecorded = activeDeployment(read, stack)!.changes.some(({ id }) => id === service.id);
   return planFacts(plan, service, isPlanned || isRecorded);
+}
+
+function awaitedPorts(read: StoreReader, task: Task): Readonly<Record<string, string>> | undefined {
+  const service = task.endpoint?.ports.length ? read.get("service", task.serviceId) : undefined;
+  return service && awaitedPortsLabel(task, activeDeployment(read, stackOf(service))?.baseline);
 }
 
 function interruptAll(tx: Transaction): void {
