@@ -3,7 +3,7 @@ import test from "ava";
 import { postgresImage } from "../https/application/images.js";
 import { KeepAliveLoad } from "../https/keep-alive-load.js";
 import { nodeImage, nodeSite, uploadsSite } from "../https/projects/node-site.js";
-import { Project, prepare } from "../https/projects/project.js";
+import { composeFile, type Files, loaded, Project, prepare } from "../https/projects/project.js";
 import { wholeShop } from "../https/projects/whole-shop.js";
 import { useHttpsBed } from "../https/use-bed.js";
 import { running } from "./with-cluster.js";
@@ -91,4 +91,27 @@ test("a service with a volume loses no request in a release, a restart, or the u
   t.like(await site.tsctl("stop"), { status: 0 });
   const url = `https://${site.host}/`;
   t.regex(await bed().curl(...bed().via("host1"), "--insecure", "--max-time", "30", url), /^503 No task/);
+});
+
+test("a release after which a published port refuses connections fails, and is undone", async (t) => {
+  const api = new Project(bed(), "api");
+  const listeningOn = (address: string): Files => ({
+    ...composeFile({
+      api: {
+        ...loaded("node:1"),
+        command: ["node", "-e", `require("node:net").createServer().listen(80, "${address}")`],
+        ports: ["8099:80"],
+        stop_signal: "SIGKILL",
+        deploy: { labels: { "tswarm.update.progress-deadline": address === "0.0.0.0" ? "10m" : "12s" } },
+      },
+    }),
+  });
+  const first = await api.up(listeningOn("0.0.0.0"), "--verify", "0s");
+  t.regex(first.output, /api_api answers at/);
+
+  const { status, output } = await api.up(listeningOn("127.0.0.1"));
+  t.is(status, 1, output);
+  t.regex(output, /^tsctl: release 2 of api failed, and was rolled back$/m);
+  t.regex(output, /listens on port 80 only at the loopback address/);
+  t.regex(output, /^ +All services run release 1\.$/m);
 });

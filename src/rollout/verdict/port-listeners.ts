@@ -1,12 +1,15 @@
 /** Reads which published ports of a stack have a listener, for the baseline and for the judge. The module is pure. */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { CheckTaskResponse } from "../../api/generated/tswarm/v1/address_check.js";
 import type { Baseline_Port } from "../../api/generated/tswarm/v1/deployments.js";
 import { isSilentAt, publishedTcpPorts, servesPorts } from "../../model/ports/awaited-ports.js";
 import { portNoteOf } from "../../model/status/task-facts.js";
 import type { TaskListeners } from "../../model/verdict/facts.js";
 import type { ServiceView } from "../../operations/convergence/view.js";
 import { serviceName } from "../../operations/objects.js";
-import type { FreshAnswers } from "./route-answers.js";
+
+/** What nodes have just answered, by the ids of their tasks. */
+export type FreshAnswers = ReadonlyMap<string, CheckTaskResponse>;
 
 export function publishingTasks({ tasks, downNodes }: ServiceView): readonly Task[] {
   return tasks.filter((task) => servesPorts(task) && !downNodes?.has(task.nodeId));

@@ -17,9 +17,9 @@ import type { StackView } from "../progress/stack-view.js";
 import { RolloutError, type RolloutPlan, type RolloutRound, type RolloutStep } from "../steps.js";
 import { excusesOf } from "./excuses.js";
 import { type Judged, type RoundFacts, rolloutError, storedVerdicts, withWait } from "./judged.js";
-import { listenersOf } from "./port-listeners.js";
+import { type FreshAnswers, listenersOf } from "./port-listeners.js";
 import { planFacts, plannedService, startsTasks } from "./restarts.js";
-import { answersByRoute, baselineNow, type FreshAnswers, lostPageWarnings, tasksToAsk } from "./route-answers.js";
+import { answersByRoute, baselineNow, lostPageWarnings, tasksToAsk } from "./route-answers.js";
 
 /** A site that hangs must not delay its repair. The stored result of its check counts then. */
 const BASELINE_WAIT_MS = 2000;

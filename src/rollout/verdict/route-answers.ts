@@ -1,6 +1,5 @@
 /** Reads what the routes of a stack answer, and notes that as the baseline of a deployment. The module is pure. */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import type { CheckTaskResponse } from "../../api/generated/tswarm/v1/address_check.js";
 import type { Baseline, Baseline_Route } from "../../api/generated/tswarm/v1/deployments.js";
 import type { CheckResult } from "../../api/generated/tswarm/v1/route_checks.js";
 import { baselineOf } from "../../model/ingress/baseline.js";
@@ -18,10 +17,7 @@ import type { TaskAnswer } from "../../model/verdict/facts.js";
 import type { ServiceView } from "../../operations/convergence/view.js";
 import { serviceName } from "../../operations/objects.js";
 import type { StackView } from "../progress/stack-view.js";
-import { portsWithListener, publishingTasks } from "./port-listeners.js";
-
-/** What nodes have just answered, by the ids of their tasks. */
-export type FreshAnswers = ReadonlyMap<string, CheckTaskResponse>;
+import { type FreshAnswers, portsWithListener, publishingTasks } from "./port-listeners.js";
 
 /** The stored results stand for the further replicas of a large service. */
 const MAX_ASKED_TASKS = 8;
