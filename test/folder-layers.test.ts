@@ -220,7 +220,7 @@ const FEATURES: readonly Folder[] = [
     reason: "the undo of a deployment replaces no value",
   },
   {
-    folder: "features/ingress/checks/feature.ts features/ingress/checks/strictness.ts",
+    folder: "features/ingress/checks/feature.ts features/ingress/checks/strictness.ts features/ingress/holds",
     imports: `${CORE} ingress history deployments/records.ts`,
     reason: "a new task has to answer as its route did before the release",
   },

@@ -176,16 +176,19 @@ test.serial("requests wait while a drain moves the only task, but not once it ha
   const other = bed().nodes.find((node) => node !== first!.node)!;
   const answers = new Set<string>();
   let hasMoved = false;
+  t.teardown(() => {
+    hasMoved = true;
+  });
   const visits = (async () => {
     while (!hasMoved) answers.add(await site.answers());
   })();
-  await bed().tsctl("node", "update", "--detach", "--availability", "drain", first!.node);
+  await bed().tsctl("node", "update", "--availability", "drain", first!.node);
   await bed().cluster.until("the task has moved", () => running(bed().cluster, "moved")[0]?.node === other);
   hasMoved = true;
   await visits;
   t.deepEqual([...answers], ["1 200"]);
 
-  await bed().tsctl("node", "update", "--detach", "--availability", "drain", other);
+  await bed().tsctl("node", "update", "--availability", "drain", other);
   await site.untilAnswers("503,503 No task of the service is available");
   await bed().tsctl("service", "rm", "moved");
   for (const node of bed().nodes) await bed().tsctl("node", "update", "--availability", "active", node);

@@ -1,5 +1,5 @@
 /** Sends visitors' requests by the proxy's rules of rotation, and holds them as the proxy does. */
-import { betweenTasksUntilMs, serviceState } from "../../src/manager/features/ingress/between-tasks.js";
+import { betweenTasksUntilMs, serviceState } from "../../src/manager/features/ingress/holds/between-tasks.js";
 import { isInRotation } from "../../src/model/ingress/check-results.js";
 import { REQUEST_HOLD_MS } from "../../src/model/ingress/request-hold.js";
 import type { StoreReader } from "../../src/store/tables.js";

@@ -91,7 +91,8 @@ export class LeaderTerm implements Term {
     const nodeCalls = new NodeCalls({ store, clock, random, identity, links, causeOf, log });
     const context = { ...options, caller: nodeCalls, handlerOf: (path: string) => this.#handlerOf(path) };
     this.#parts = new Map(features.all.map((one) => [one, one.leader?.(context) ?? {}]));
-    const { proxies, routeChecks, holds } = [...this.#parts.values()].find((part) => part.proxies) ?? {};
+    const { proxies, routeChecks } = [...this.#parts.values()].find((part) => part.proxies) ?? {};
+    const holds = [...this.#parts.values()].find((part) => part.holds)?.holds;
     this.#links = new LinkService({
       store,
       clock,

@@ -2,7 +2,7 @@
 import test from "ava";
 import { Service, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState, UpdateStatus_UpdateState as Update } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { betweenTasksUntilMs, type ServiceState } from "../../../src/manager/features/ingress/between-tasks.js";
+import { betweenTasksUntilMs, type ServiceState } from "../../../src/manager/features/ingress/holds/between-tasks.js";
 import { madeBy } from "../../../src/manager/orchestrator/task-marks.js";
 import { REQUEST_HOLD_MS } from "../../../src/model/ingress/request-hold.js";
 import { EVICTED_LABEL } from "../../../src/model/labels/task-label.js";

@@ -2,12 +2,12 @@
 
 import { createHash } from "node:crypto";
 import { REQUEST_HOLD_MS } from "../../../model/ingress/request-hold.js";
-import { placeholderRule, proxyProtocolRules, SUCCESSOR_SOCKET } from "./connection-rules.js";
+import { placeholderRule, proxyProtocolRules, type Scheme, SUCCESSOR_SOCKET } from "./connection-rules.js";
 import { HaproxyError } from "./haproxy-error.js";
 import { gateListener, holdSections } from "./hold.js";
 import { type LogSettings, logRules } from "./log-rules.js";
 import type { Paths } from "./paths.js";
-import { CLOSED, requestRules, type Scheme, UNAVAILABLE } from "./request-rules.js";
+import { CLOSED, requestRules, UNAVAILABLE } from "./request-rules.js";
 import { accessSections } from "./rules/access-sections.js";
 
 /** What HAProxy was given when it was started. */

@@ -1,6 +1,8 @@
 /** Writes the rules that a connection passes before its first request. This module is pure. */
 import type { Paths } from "./paths.js";
 
+export type Scheme = "http" | "https";
+
 /** The common name of the certificate for a client that names no host, or an unknown one. */
 export const PLACEHOLDER_NAME = "no-such-host";
 /** Begins the names of the sockets at which a worker takes the requests that an old worker, or a gate, passes on. */

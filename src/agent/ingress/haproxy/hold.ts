@@ -9,9 +9,8 @@
  * after a failed handshake, but not after a `connect` that fails at once.
  */
 import { crc32 } from "node:zlib";
-import { SUCCESSOR_SOCKET } from "./connection-rules.js";
+import { type Scheme, SUCCESSOR_SOCKET } from "./connection-rules.js";
 import type { Paths } from "./paths.js";
-import type { Scheme } from "./request-rules.js";
 
 /** Begins the names of the backends in which requests wait. In the log, it also precedes the id of the service that they wait for. */
 export const HELD = "held-";

@@ -6,13 +6,12 @@
  * `TOTAL-1@TARGET`. A held route has its gate (hold.ts) in place of the total, and its target is a backend without servers. path-checks.ts describes
  * the check.
  */
+import type { Scheme } from "./connection-rules.js";
 import { holdRules } from "./hold.js";
 import { END } from "./path-checks.js";
 import { pathRules, routeRules } from "./path-rules.js";
 import type { Paths } from "./paths.js";
 import { CLIENT_VARIABLE, clientRules } from "./rules/client.js";
-
-export type Scheme = "http" | "https";
 
 /** A backend without servers, which answers 503. */
 export const UNAVAILABLE = "unavailable";

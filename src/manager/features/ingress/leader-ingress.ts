@@ -22,7 +22,6 @@ import { addLeftRoutes } from "./left-routes.js";
 import { openedRoutes } from "./opened-routes.js";
 import { policyStatuses, removePolicy, setPolicy } from "./policies.js";
 import { ProxyFeed } from "./proxy-feed.js";
-import { RequestHolds } from "./request-holds.js";
 import { nameOf, routeStatuses } from "./route-status.js";
 import { policyWarnings } from "./route-warnings.js";
 import { ingressSettings, SETTINGS, storeSettings } from "./settings.js";
@@ -37,7 +36,6 @@ export interface LeaderIngressOptions extends Dependencies<"store" | "nodeId" | 
 export class LeaderIngress {
   readonly proxies: ProxyFeed;
   readonly routeChecks: LeaderChecks;
-  readonly holds: RequestHolds;
   readonly #options: LeaderIngressOptions;
   readonly #certificates: LeaderCertificates;
 
@@ -50,7 +48,6 @@ export class LeaderIngress {
       options.features.strictChecks,
       options.log,
     );
-    this.holds = new RequestHolds(options.store);
     this.#certificates = new LeaderCertificates({ ...options, proxies: this.proxies });
   }
 
@@ -58,13 +55,11 @@ export class LeaderIngress {
     this.#certificates.start();
     this.routeChecks.start();
     this.proxies.start(this.#certificates);
-    this.holds.start();
   }
 
   async stop(): Promise<void> {
     this.proxies.stop();
     this.routeChecks.stop();
-    this.holds.stop();
     await this.#certificates.stop();
   }
 

@@ -1,4 +1,4 @@
-/** Route checks. They need no label, unless the service has no route. */
+/** Route checks, and the requests that wait until a new task passes them. They need no label, unless the service has no route. */
 
 import type { Node, Task } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import { harmful } from "../../../../model/docker/docker-limits.js";
@@ -17,7 +17,8 @@ import { serviceName } from "../../../calls/names.js";
 import type { Feature } from "../../../feature.js";
 import { isMadeByUpdate } from "../../../orchestrator/task-marks.js";
 import { activeDeployment } from "../../stacks/deployments/records.js";
-import { betweenTasksUntilMs, serviceState } from "../between-tasks.js";
+import { betweenTasksUntilMs, serviceState } from "../holds/between-tasks.js";
+import { RequestHolds } from "../holds/request-holds.js";
 import { routeTable } from "../route-table.js";
 import { ingressSettings } from "../settings.js";
 import { checkRequests } from "./requests.js";
@@ -27,6 +28,10 @@ const UNCHECKED = harmful("node", `the label ${HTTP_CHECK_LABEL} without a host`
 const HOSTLESS_CHECKS = { type: "Feature", name: UNCHECKED.what } as const;
 
 export const ROUTE_CHECKS: Feature = {
+  leader({ store }) {
+    const holds = new RequestHolds(store);
+    return { holds, start: () => holds.start(), stop: async () => holds.stop() };
+  },
   use: {
     byService({ spec }) {
       if (hasHostlessCheck(spec?.annotations?.labels)) return UNCHECKED;

@@ -1,11 +1,11 @@
 /** Follows which routed services are between two tasks, for one term. The rows of those services tell the proxies. */
-import type { Service } from "../../../api/generated/docker/swarmkit/v1/objects.js";
-import { serviceRouting } from "../../../model/ingress/http-routes.js";
-import { stackOf } from "../../../model/labels/stack-labels.js";
-import type { StoreEvent } from "../../../store/change.js";
-import type { Store } from "../../../store/store.js";
-import type { HoldLinks } from "../../link/link-service.js";
-import { DEPLOYMENTS } from "../stacks/deployments/records.js";
+import type { Service } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
+import { serviceRouting } from "../../../../model/ingress/http-routes.js";
+import { stackOf } from "../../../../model/labels/stack-labels.js";
+import type { StoreEvent } from "../../../../store/change.js";
+import type { Store } from "../../../../store/store.js";
+import type { HoldLinks } from "../../../link/link-service.js";
+import { DEPLOYMENTS } from "../../stacks/deployments/records.js";
 import { betweenTasksUntilMs, serviceState } from "./between-tasks.js";
 
 export class RequestHolds implements HoldLinks {

@@ -1,15 +1,15 @@
 /** Decides whether a service is between two tasks, so that the proxies hold its requests while no task takes them. The module is pure. */
-import type { Service, Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
-import { TaskState } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import type { Deployment } from "../../../api/generated/tswarm/v1/deployments.js";
-import { taskTarget } from "../../../model/ingress/http-targets.js";
-import { REQUEST_HOLD_MS } from "../../../model/ingress/request-hold.js";
-import { silentRoutedPorts } from "../../../model/ingress/silent-routes.js";
-import { stackOf } from "../../../model/labels/stack-labels.js";
-import { isDown } from "../../../model/nodes/node-state.js";
-import { isScaledToZero, isStoppedByUser } from "../../../model/stacks/user-stop.js";
-import { isPassing, type Refusal } from "../../../model/status/refusal.js";
-import { taskRefusal } from "../../../model/status/task-report.js";
+import type { Service, Task } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
+import { TaskState } from "../../../../api/generated/docker/swarmkit/v1/types.js";
+import type { Deployment } from "../../../../api/generated/tswarm/v1/deployments.js";
+import { taskTarget } from "../../../../model/ingress/http-targets.js";
+import { REQUEST_HOLD_MS } from "../../../../model/ingress/request-hold.js";
+import { silentRoutedPorts } from "../../../../model/ingress/silent-routes.js";
+import { stackOf } from "../../../../model/labels/stack-labels.js";
+import { isDown } from "../../../../model/nodes/node-state.js";
+import { isScaledToZero, isStoppedByUser } from "../../../../model/stacks/user-stop.js";
+import { isPassing, type Refusal } from "../../../../model/status/refusal.js";
+import { taskRefusal } from "../../../../model/status/task-report.js";
 import {
   changedMs,
   createdMs,
@@ -19,13 +19,13 @@ import {
   isRunning,
   isWanted,
   stateOf,
-} from "../../../model/task-states.js";
-import { startingCheck } from "../../../model/updates/awaited-checks.js";
-import { isPaused, isUpdating } from "../../../model/updates/last-converged.js";
-import type { StoreReader } from "../../../store/tables.js";
-import { isMadeByUpdate } from "../../orchestrator/task-marks.js";
-import { evictionReason } from "../../task-rules/eviction.js";
-import { activeDeployment } from "../stacks/deployments/records.js";
+} from "../../../../model/task-states.js";
+import { startingCheck } from "../../../../model/updates/awaited-checks.js";
+import { isPaused, isUpdating } from "../../../../model/updates/last-converged.js";
+import type { StoreReader } from "../../../../store/tables.js";
+import { isMadeByUpdate } from "../../../orchestrator/task-marks.js";
+import { evictionReason } from "../../../task-rules/eviction.js";
+import { activeDeployment } from "../../stacks/deployments/records.js";
 
 export interface ServiceState {
   readonly service: Service;
