@@ -258,7 +258,7 @@ test("a first release must pass a path from the label, which changes without new
   const site = new Site("first");
   site.setFault("1", "500");
   await t.throwsAsync(site.create("--update-progress-deadline 3s --verify 10s", { check: "/ready" }), {
-    message: /has not passed its route check in 3s: task first.1 .* at http:\/\/first.test\/ready/,
+    message: /has not passed its route check in 3s\n +The task first.1 .* at http:\/\/first.test\/ready/,
   });
   const before = site.taskIds;
   t.is((await site.update("--label-add tswarm.http.check=/health --update-progress-deadline 10m")).status, 0);
