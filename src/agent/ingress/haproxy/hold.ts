@@ -27,6 +27,11 @@ const RETRY_MS = 1000;
 /** All requests of a gate shake hands within one second, which may take a busy host longer. */
 const HANDSHAKE_MS = 5000;
 const COUNTS = `${HELD}requests`;
+/**
+ * A request keeps its place until its response ends. If it passes a gate and finds its route held again, it must not take a second place from the
+ * others, nor be refused because they fill the gate. So it is counted apart, where the limit still ends a request that goes round.
+ */
+const REPEAT_COUNTS = `${HELD}again`;
 const CLOSED_SOCKET = "closed-gate";
 const SCHEMES: readonly Scheme[] = ["http", "https"];
 
@@ -74,8 +79,8 @@ const WITH_PAUSE = ".if feature(LUA)\n.if version_before(3.0)";
 export function gateListener(paths: Paths, scheme: Scheme): string {
   const name = `${SUCCESSOR_SOCKET}-of-gate`;
   return `  bind unix@${paths.sockets}/${HELD}${scheme} mode 600 accept-proxy name ${name} ssl crt ${paths.placeholder} alpn h2,http/1.1
-${WITH_PAUSE}
   acl from_gate so_name -m str ${name}
+${WITH_PAUSE}
   http-request lua.pause if from_gate { fc_http_major eq 2 }
   http-request deny deny_status 503 if from_gate { fc_http_major eq 2 } !{ var(txn.paused) -m found }
 .endif
@@ -101,25 +106,33 @@ export function holdSections(paths: Paths, holdMs: number): string {
   use-server %[var(txn.gate)]-h1 if TRUE
 ${servers.join("")}`;
   };
-  const counts = `backend ${COUNTS}\n  stick-table type string len 16 size 1k expire 1m store conn_cur\n`;
+  const counts = [COUNTS, REPEAT_COUNTS].map(
+    (name) => `backend ${name}\n  stick-table type string len 16 size 1k expire 1m store conn_cur\n`,
+  );
   const closed = `frontend ${CLOSED_SOCKET}
   bind unix@${paths.sockets}/${CLOSED_SOCKET} mode 600
   tcp-request connection reject
 `;
   const script = `global\n${WITH_PAUSE}\n  lua-load-per-thread ${paths.pauseScript}\n.endif\n.endif\n`;
-  return [backend("http"), backend("https"), closed, counts, script].join("\n");
+  return [backend("http"), backend("https"), closed, ...counts, script].join("\n");
 }
 
-/** They need txn.route. A request beyond the limit goes on to the route's backend, which answers 503. */
+/** They need txn.route and {@link gateListener}. A request beyond the limit goes on to the route's backend, which answers 503. */
 export function holdRules(paths: Paths, scheme: Scheme, maxConnections: number): string[] {
   const limit = Math.min(MAX_HELD_REQUESTS, Math.floor(maxConnections * SHARE_OF_CONNECTIONS));
   const gate = "var(txn.route),field(3,:)";
   // A redirect to HTTPS needs no task.
-  const needsTask = "held !{ var(txn.route) -m sub :https: } || held trusted { req.hdr(x-forwarded-proto,1) -i https }";
+  const needsTask =
+    scheme === "http"
+      ? ["held !{ var(txn.route) -m sub :https: }", "held trusted { req.hdr(x-forwarded-proto,1) -i https }"]
+      : ["held"];
+  const count = (table: string, origin: string): string =>
+    `http-request track-sc0 ${gate} table ${table} if ${needsTask.map((one) => `${one} ${origin}`).join(" || ")}`;
   return [
     `acl held ${gate} -m beg ${GATE}`,
     "acl waits var(txn.gate) -m found",
-    `http-request track-sc0 ${gate} table ${COUNTS} if ${scheme === "http" ? needsTask : "held"}`,
+    count(COUNTS, "!from_gate"),
+    count(REPEAT_COUNTS, "from_gate"),
     `http-request set-var(txn.gate) ${gate} if { sc0_conn_cur le ${limit} }`,
     `http-request set-var(txn.refusal) var(txn.route),field(1,:),map_str(${paths.maps.services}),regsub(^,${HELD}) if waits`,
     `http-request set-var(txn.route) str(${HELD}${scheme}) if waits`,

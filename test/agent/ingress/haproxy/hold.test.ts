@@ -16,9 +16,9 @@ const certificates = { "shop.test": certificate("c1", ["shop.test"]) };
 const routes = [plain("shop.test", "web")];
 
 /** Waits until the current worker holds exactly so many requests. */
-function untilHeld(proxy: RunningHaproxy, count: number): Promise<unknown> {
+function untilHeld(proxy: RunningHaproxy, count: number, tableName = "held-requests"): Promise<unknown> {
   return until(`${count} requests wait`, async () => {
-    const table = await proxy.ask("show table held-requests");
+    const table = await proxy.ask(`show table ${tableName}`);
     return [...table.matchAll(/conn_cur=(\d+)/g)].reduce((sum, [, held]) => sum + Number(held), 0) === count;
   });
 }
@@ -195,6 +195,22 @@ test("a request gets 503 beyond the limit, and when the service turns out to be 
   await proxy.apply({ routes });
   t.deepEqual(await Promise.all(held), Array(limit).fill(503));
   t.like(await send(proxy, "http://shop.test/"), NO_TASK);
+});
+
+test("a request that passes its gate and is held again needs no second place", async (t) => {
+  const limit = 78;
+  const api = await Task.start(t, "api2");
+  const setup = { routes: [...routes, plain("api.test", "api")], betweenTasks: new Set(["web", "api"]) };
+  const proxy = await RunningHaproxy.start(t, setup, { maxDescriptors: 1024 });
+  const heldTwice = answerer(proxy, "http://shop.test/");
+  const others = Array.from({ length: limit }, () => answerer(proxy, "http://api.test/"));
+  await untilHeld(proxy, limit + 1);
+
+  const moved = { ...setup, routes: [plain("shop.test", "api"), plain("api.test", "api")] };
+  await proxy.apply(moved);
+  await Promise.race([heldTwice, untilHeld(proxy, 1, "held-again")]);
+  await proxy.apply({ ...moved, servers: { api: [api] } });
+  t.deepEqual(await Promise.all([heldTwice, ...others]), Array(limit + 1).fill("api2"));
 });
 
 test("a maintenance page, another service of the route, a redirect to HTTPS and the health URL answer at once", async (t) => {
