@@ -229,3 +229,17 @@ test("stack deploy refuses a forgotten file and a replaced value, but takes file
   await tsctl(`stack deploy shop --detach --resolve-image never -c ${first.folder}/rendered.yaml`);
   t.is(running(), "db:2 PASSWORD=rotated 0");
 });
+
+test("down, stop and restart refuse another repository whose folder has the same name, unless the project is named", async (t) => {
+  const { first, checkout, running, tsctl } = await start(t);
+  first.commit(version(1));
+  await first.up();
+  const other = checkout();
+  other.commit(version(7));
+  for (const command of ["down", "stop", "restart"]) {
+    const output = await tsctl(`--project-directory ${other.folder} ${command}`, 1);
+    t.regex(oneLine(output), /nothing was changed, because the stack shop was deployed from another git repository/);
+  }
+  t.regex(running(), /^db:1 /);
+  t.regex(await tsctl(`--project-directory ${other.folder} down --project-name shop`), /service shop_db removed/);
+});

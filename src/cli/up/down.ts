@@ -4,6 +4,7 @@ import { meaningConflict } from "../../model/stacks/compose-meaning.js";
 import { listServices } from "../../operations/objects.js";
 import { refuseHeldRemoval } from "../../operations/recovery.js";
 import { findStack } from "../../rollout/clean-up.js";
+import { refuseOtherRepository } from "../checkout/own-repository.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, ExitCode, UsageError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
@@ -17,7 +18,9 @@ import { undoUnfinished } from "./takeover-run.js";
 
 const down: Action = async (invocation) => {
   const flags = new FlagReader(invocation.flags);
-  const name = flags.value("--project-name", checkProjectName) ?? (await readProject(invocation)).name;
+  const named = flags.value("--project-name", checkProjectName);
+  const project = named === undefined ? await readProject(invocation) : undefined;
+  const name = named ?? project!.name;
   const [service] = invocation.args;
   if (service !== undefined)
     throw new UsageError(
@@ -30,6 +33,7 @@ const down: Action = async (invocation) => {
     throw new CommandError(
       `nothing was removed, because the stack ${name} was not made by "tsctl up"; the stack has the name of your Compose project, but may be unrelated to the project; to remove the stack anyway, run "tsctl stack rm ${name}"`,
     );
+  if (project) await refuseOtherRepository(connection, project);
   if (await undoUnfinished(invocation, name)) return ExitCode.success;
   if ((await findStack(connection, name)).length > 0) return STACK_RM_COMMAND.run({ ...invocation, args: [name] });
   const display = new StackDisplay(invocation, flags.isSet("--quiet"));

@@ -16,6 +16,7 @@ import { readStackFiles } from "../../stacks/compose/request.js";
 import { readDependencies } from "../../stacks/compose/service.js";
 import { ComposeWarnings, shortList } from "../../stacks/compose/warnings.js";
 import { readRecord } from "../../stacks/takeover/record.js";
+import { refuseOtherRepository } from "../checkout/own-repository.js";
 import { CommandError, UsageError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Invocation } from "../invocation.js";
@@ -46,6 +47,8 @@ export interface OpenProject {
   readonly stack: string;
   readonly connection: Connection;
   readonly hasFiles: boolean;
+  /** The project, if its files or its folder have given the name, and no flag. */
+  readonly unnamed?: ComposeProject | undefined;
   readonly services: readonly ProjectService[];
   /** Those that the arguments name. */
   readonly named: readonly ProjectService[];
@@ -101,7 +104,8 @@ export async function openProject(invocation: Invocation, advice: string): Promi
     const others = services.length > 0 ? `; its services are ${shortList(services.map(({ name }) => name))}` : "";
     throw new UsageError(`the project ${stack} has no service ${argument}${others}`);
   });
-  return { stack, connection, hasFiles: project !== undefined, services, named };
+  const unnamed = flags.has("--project-name") ? undefined : project;
+  return { stack, connection, hasFiles: project !== undefined, unnamed, services, named };
 }
 
 /** As with Compose, a mistake in the files does not keep a project that -p names from being listed or stopped. */
@@ -132,6 +136,7 @@ export async function openOwnProject(invocation: Invocation, advice: string): Pr
     throw new CommandError(
       `the stack ${stack} was not made by "tsctl up", so this command does not work on it; for the services of that stack, ${advice} instead`,
     );
+  if (project.unnamed) await refuseOtherRepository(project.connection, project.unnamed);
   if (!hasFiles && services.length > 1)
     printWarnings(invocation.terminal, [
       "the project's Compose files are not here, so the services are not handled in the order of depends_on; if the order matters, run the command in the project's folder",
