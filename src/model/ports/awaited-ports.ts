@@ -32,18 +32,20 @@ export function isSilentAt(note: PortNote | undefined, targetPort: number): bool
   return note?.silent.includes(`${targetPort}/tcp`) ?? false;
 }
 
-/** A port keeps its baseline when one of its two numbers changes, or when it passes to another service. */
+/** A port keeps its baseline when one of its two numbers changes, when they are swapped, or when it passes to another service. */
 export function portBaseline(
   baseline: Baseline | undefined,
   service: string,
   port: TcpPort,
 ): Baseline_Port | undefined {
   const ports = baseline?.ports ?? [];
+  const own = ports.filter((one) => one.service === service);
   const atSamePort = ports.filter(({ publishedPort }) => publishedPort > 0 && publishedPort === port.publishedPort);
   return (
-    ports.find((one) => one.service === service && one.targetPort === port.targetPort) ??
+    own.find((one) => one.targetPort === port.targetPort) ??
     atSamePort.find((one) => one.service === service) ??
-    atSamePort[0]
+    atSamePort[0] ??
+    own.find((one) => one.publishedPort === port.targetPort && one.targetPort === port.publishedPort)
   );
 }
 

@@ -19,14 +19,16 @@ scenario("a version that listens on another port fails after a minute, and is un
   t.regex(up.output, /The task shop_api\.1 does not listen on port 80, only on 3000\/tcp\./);
 });
 
-scenario("a port that is led to the wrong port of an unchanged program fails too", async (t, shop) => {
-  shop.build("v1", on(80));
-  await shop.given(API);
-  const up = await shop.up(publishing(["8080:81"]));
-  t.like(up, { status: 1, runs: { api: "v1" } }, up.output);
-  t.true(up.seconds < 90, `${up.seconds} s`);
-  t.is(shop.site.state.all("service")[0]!.endpoint!.ports[0]!.targetPort, 80);
-});
+for (const mistake of ["8080:81", "80:8080"]) {
+  scenario(`${mistake} in place of 8080:80 fails too, although the program is unchanged`, async (t, shop) => {
+    shop.build("v1", on(80));
+    await shop.given(API);
+    const up = await shop.up(publishing([mistake]));
+    t.like(up, { status: 1, runs: { api: "v1" } }, up.output);
+    t.true(up.seconds < 90, `${up.seconds} s`);
+    t.is(shop.site.state.all("service")[0]!.endpoint!.ports[0]!.targetPort, 80);
+  });
+}
 
 for (const [what, deploy, stopped] of [
   ["only one of three replicas is replaced", { replicas: 3 }, "api v1, api v2"],

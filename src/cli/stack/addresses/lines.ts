@@ -47,7 +47,7 @@ export function closedPortWarnings(answers: ReadonlyMap<Address, AddressAnswer |
     (service) =>
       `the tasks of ${service} are running, but a published port does not accept connections yet; ` +
       "the program may still be starting, or may listen on another port or address; " +
-      "a deployment waits for a program only if its service has a health check or a route check",
+      "a deployment waits for a new port only if its service has a health check or a route check",
   );
 }
 
