@@ -14,6 +14,7 @@ import { isStopped } from "../../model/stacks/handover-stop.js";
 import { lastWorking } from "../../model/stacks/releases.js";
 import { isStoppedByUser } from "../../model/stacks/user-stop.js";
 import { withArticle } from "../../model/status/update-wording.js";
+import { isPaused } from "../../model/updates/last-converged.js";
 import type { Connection } from "../../operations/connection.js";
 import { unlessFailed } from "../../operations/failure.js";
 import { planRollback } from "../../operations/history/releases.js";
@@ -204,7 +205,7 @@ async function failureOf(
   ].filter(Boolean);
   const hasNewSettings = (service: Service): boolean => {
     const before = plan.services.find(({ name }) => name === serviceName(service))?.before;
-    return !isRolledBack(service) && !isDeepStrictEqual(service.spec, before?.spec);
+    return !isRolledBack(service) && (isPaused(service) || !isDeepStrictEqual(service.spec, before?.spec));
   };
   const working = lastWorking(releases?.releases ?? []);
   const rollback = working ? await unlessFailed(planRollback(connection, stack, working)) : undefined;

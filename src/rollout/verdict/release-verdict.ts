@@ -101,7 +101,7 @@ export class ReleaseVerdict {
     if (this.#baseline || this.#changes.length > 0 || this.#plan.isUndo || this.#plan.detach) return undefined;
     const check = this.#check(view, BASELINE_WAIT_MS);
     if (check) return check;
-    const baseline = baselineNow(view, this.#fresh);
+    const baseline = baselineNow(view, this.#fresh, this.#plan.inherited);
     if (baseline.routes.length + baseline.ports.length > 0) return { kind: "note-baseline", baseline };
     this.#baseline = baseline;
     return undefined;

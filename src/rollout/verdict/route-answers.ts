@@ -1,6 +1,6 @@
 /** Reads what the routes of a stack answer, and notes that as the baseline of a deployment. The module is pure. */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import type { Baseline, Baseline_Route } from "../../api/generated/tswarm/v1/deployments.js";
+import type { Baseline, Baseline_Route, UndoTarget } from "../../api/generated/tswarm/v1/deployments.js";
 import type { CheckResult } from "../../api/generated/tswarm/v1/route_checks.js";
 import { baselineOf } from "../../model/ingress/baseline.js";
 import {
@@ -40,12 +40,18 @@ export function answersByRoute(view: ServiceView, fresh: FreshAnswers | undefine
   return [...Map.groupBy(answers, ({ result }) => result.route).values()];
 }
 
-export function baselineNow({ services }: StackView, fresh: FreshAnswers | undefined): Baseline {
+/** @param adopted the services of an interrupted release. Their routes count as they were before that release */
+export function baselineNow(
+  { services }: StackView,
+  fresh: FreshAnswers | undefined,
+  adopted: readonly UndoTarget[] = [],
+): Baseline {
   const routes = [...services.values()].flatMap((view) => {
     const running = answersByRoute(view, fresh).map((answers) => answers.map(({ result }) => result));
-    const entryOf = (results: readonly CheckResult[], works: boolean): Baseline_Route => {
+    const entryOf = (results: readonly CheckResult[], worksNow: boolean): Baseline_Route => {
       const { route, port, url, goodStatus } = results.find(passes) ?? results[0]!;
       const failingTasks = results.filter((one) => one.hasPassed && fails(one)).length;
+      const works = worksNow || (goodStatus !== 0 && adopted.some(({ id }) => id === view.service.id));
       return { service: serviceName(view.service), route, port, url, goodStatus, works, failingTasks };
     };
     return running.length > 0

@@ -151,3 +151,21 @@ scenario("an undo that stops a service again says that it has no task", async (t
   t.is(status, 1);
   t.regex(output, /web is stopped \(no running task\)/);
 });
+
+for (const [when, afterMs] of [
+  ["within", 3 * SECOND],
+  ["after", 7 * SECOND],
+] as const) {
+  scenario(
+    `after an early Ctrl-C, the next up undoes a version that crashed ${when} its monitor time`,
+    async (t, shop) => {
+      await shop.given(WITH_UPLOADS);
+      shop.build("v2", crashing(afterMs, NEVER));
+      shop.interruptAfter(2 * SECOND);
+      t.is((await shop.up(WITH_UPLOADS)).status, 130);
+      await shop.site.sleep(15 * SECOND);
+      const up = await shop.up(WITH_UPLOADS);
+      t.like(up, { status: 1, answer: 200, runs: { web: "v1" } }, up.output);
+    },
+  );
+}

@@ -213,3 +213,15 @@ scenario("an undo keeps the login that the failed release has added", async (t, 
   const { secretId } = routes[0]!.shares[0]!.rules!.basicAuth!;
   t.is(passwordFiles.find((one) => one.secretId === secretId)?.text.trim(), passwordLine("p1"));
 });
+
+scenario("a rollback of a service does not return to the version that was undone", async (t, shop) => {
+  await shop.given(ONE_REPLICA);
+  shop.build("v2", crashing(100, NEVER));
+  t.like(await shop.up(ONE_REPLICA), { status: 1, runs: { web: "v1" } });
+  const rollback = await shop.tsctl("service", "rollback", "shop_web");
+  t.like(rollback, { status: 1, started: "", failedVisits: 0, runs: { web: "v1" } });
+  t.regex(rollback.output, /previous spec|earlier version/);
+  shop.build("v3");
+  t.like(await shop.up(ONE_REPLICA), { status: 0, runs: { web: "v3" } });
+  t.like(await shop.tsctl("service", "rollback", "shop_web"), { status: 0, runs: { web: "v1" } });
+});

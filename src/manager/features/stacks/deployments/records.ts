@@ -8,6 +8,7 @@ import {
 import { compareTimes, timestampMs } from "../../../../api/time.js";
 import { getOrAdd } from "../../../../async/get-or-add.js";
 import { isOver, releaseState } from "../../../../model/stacks/deployments.js";
+import { hasLeftPrevious } from "../../../../model/updates/last-converged.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import type { Transaction } from "../../../../store/transaction.js";
 import { Records } from "../../../resource-records.js";
@@ -86,6 +87,7 @@ export function saveDeployment(tx: Transaction, deployment: Deployment, plan: De
   const isRepaired =
     deployment.state === State.ROLLED_BACK && !deployment.kept?.names.includes(deployment.failure?.service ?? "");
   if (plan.isDefaultUndo && isRepaired) markUndone(tx, stack, number);
+  if (deployment.state === State.ROLLED_BACK) forgetFailedVersions(tx, deployment);
   const isDetached = (deployment.state === State.SUCCEEDED && plan.detach) || undefined;
   const ended = { ...deployment, blocker: undefined, endTime: tx.now, isDetached };
   DEPLOYMENTS.put(tx, isOver(deployment) ? ended : deployment);
@@ -108,4 +110,13 @@ export function expiredRecords(
   const isNeeded = (id: string): boolean => isBeingStored(id) || all.some((one) => one.id === id && !isOver(one));
   const parts = read.find("resource", "kind", PLAN_PARTS.kind).filter((one) => !isNeeded(PLAN_PARTS.of(one).id));
   return [...expired.map(({ id }) => DEPLOYMENTS.idOf(id)), ...parts.map(({ id }) => id)];
+}
+
+/** Keeps a plain rollback from returning to the version that has just been undone, as Swarm's automatic rollback does. */
+function forgetFailedVersions(tx: Transaction, { undoChanges }: Deployment): void {
+  for (const { kind, id } of undoChanges) {
+    const service = kind === "service" ? tx.get("service", id) : undefined;
+    if (service && hasLeftPrevious(service))
+      tx.update("service", { ...service, previousSpec: undefined, previousSpecVersion: undefined });
+  }
 }

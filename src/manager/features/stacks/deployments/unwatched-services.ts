@@ -14,7 +14,8 @@ export function unwatchedServiceIds(read: StoreReader, stack: string, nowMs: num
   return servicesOf(read, stack).flatMap((service) => {
     const { state, startedAt, completedAt } = service.updateStatus ?? {};
     const isOfRelease = timestampMs(startedAt) >= timestampMs(newest.time) && matchesRelease(read, service, newest);
-    const isRecent = state === UpdateState.COMPLETED && nowMs - timestampMs(completedAt) < progressDeadlineMs(service);
+    const hasEnded = state === UpdateState.COMPLETED || state === UpdateState.PAUSED;
+    const isRecent = hasEnded && nowMs - timestampMs(completedAt ?? startedAt) < progressDeadlineMs(service);
     return isOfRelease && isRecent ? service.id : [];
   });
 }
