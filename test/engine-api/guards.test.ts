@@ -154,7 +154,8 @@ withDocker("a route has the password of the latest deployment, whichever client 
   admits("carol");
   await tsctl(await deploy(site, "carol"));
   t.is(secret("shop_users.3"), undefined);
-  await tsctl(await deploy(site, "bob"));
+  // Another client has replaced this password, so tsctl brings it back only on request.
+  await tsctl(`${await deploy(site, "bob")} --allow-replaced-values`);
   admits("bob");
 });
 
