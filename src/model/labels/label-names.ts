@@ -53,8 +53,8 @@ export const LABEL_NAMES: readonly Label[] = [
     tswarm.stack.exposed com.tswarm.project-files com.tswarm.file-edits`),
   ...named({ places: ["service", "container"], isInternal: true }, `tswarm.stack.meaning`),
   ...named({ places: ["config"], isInternal: true }, `com.tswarm.stack-record com.tswarm.project-paths
-    com.tswarm.project-variables com.tswarm.project-compose-files com.tswarm.project-replica-volumes
-    com.tswarm.project-defaults com.tswarm.takeover`),
+    com.tswarm.project-variables com.tswarm.project-compose-files com.tswarm.project-pulls
+    com.tswarm.project-replica-volumes com.tswarm.project-defaults com.tswarm.takeover`),
   ...named({ places: ["mount", "volume"], isInternal: true }, `com.tswarm.image-volume`),
   ...named({ places: ["container"], restrictsAccess: true, reserves: /^(?:com\.)?tswarm\.docker[-_.]?sock/i },
     `com.tswarm.docker-socket com.tswarm.docker-socket.read-only`),

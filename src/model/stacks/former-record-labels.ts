@@ -9,7 +9,7 @@ export const PATHS_LABEL = "com.tswarm.project-paths";
 export const VARIABLE_NAMES_LABEL = "com.tswarm.project-variables";
 export const COMPOSE_FILES_LABEL = "com.tswarm.project-compose-files";
 export const REPLICA_VOLUMES_LABEL = "com.tswarm.project-replica-volumes";
-const PULLS_LABEL = "com.tswarm.project-pulls";
+export const PULLS_LABEL = "com.tswarm.project-pulls";
 
 type Labels = Readonly<Record<string, string | undefined>>;
 

@@ -15,6 +15,7 @@ import {
 import {
   COMPOSE_FILES_LABEL,
   PATHS_LABEL,
+  PULLS_LABEL,
   REPLICA_VOLUMES_LABEL,
   VARIABLE_NAMES_LABEL,
 } from "../../../../model/stacks/former-record-labels.js";
@@ -39,6 +40,7 @@ export const COMPOSE_MEANING: Feature = {
     internalLabel(PATHS_LABEL, "config"),
     internalLabel(VARIABLE_NAMES_LABEL, "config"),
     internalLabel(COMPOSE_FILES_LABEL, "config"),
+    internalLabel(PULLS_LABEL, "config"),
     internalLabel(REPLICA_VOLUMES_LABEL, "config"),
     internalLabel(IMAGE_VOLUME_LABEL, "mount", "volume"),
     internalLabel(RECORDED_DEFAULTS_LABEL, "config"),
