@@ -41,8 +41,6 @@ export interface FeatureUse {
   isChanged?(change: ServiceChange): boolean;
   /** Lists the other uses, each as the reason why no manager may be Docker's. */
   byCluster?(read: StoreReader): Iterable<string>;
-  /** Lists the defaults in force that would end if the host returned. `migrate back` goes on once they are confirmed. */
-  lostDefaults?(host: ReturningHost): Iterable<{ readonly subject: string; readonly text: string }>;
   /** Lists what else `migrate back` has to say. */
   onReturn?(
     host: ReturningHost,
