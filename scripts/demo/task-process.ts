@@ -29,10 +29,10 @@ function findNamespace(kind: string, id: string, otherwise: string): string {
   return name;
 }
 
-/** Names are `tsw-<node>-<kind>-<id or its beginning>`. */
+/** Names are `tsw-<node>-<kind>-<id>`. */
 function belongs(name: string, kind: string, id: string): boolean {
   const [prefix, , itsKind, itsId] = name.split("-");
-  return prefix === "tsw" && itsKind === kind && itsId !== undefined && id.startsWith(itsId);
+  return prefix === "tsw" && itsKind === kind && itsId === id;
 }
 
 /** Returns the process id in the process's own PID namespace; 0 if it has ended. */
