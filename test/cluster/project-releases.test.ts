@@ -107,7 +107,10 @@ test("a release after which a published port refuses connections fails, and is u
     }),
   });
   const first = await api.up(listeningOn("0.0.0.0"), "--verify", "0s");
-  t.regex(first.output, /api_api answers at/);
+  t.is(first.status, 0, first.output);
+  // A deployment does not wait for a port that is new.
+  const answers = async (): Promise<boolean> => /api_api answers at/.test((await api.tsctl("up")).output);
+  await bed().cluster.until("the first release listens", answers);
 
   const { status, output } = await api.up(listeningOn("127.0.0.1"));
   t.is(status, 1, output);
