@@ -4,11 +4,7 @@ import { join } from "node:path";
 import test from "ava";
 import type { ContainerSpec, ServiceSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { UsageError } from "../../src/cli/failure.js";
-import {
-  refuseImageAsArgument,
-  refuseImageAsProgram,
-  withCommandAdvice,
-} from "../../src/cli/service/misplaced-image.js";
+import { refuseImageAsArgument, withCommandAdvice } from "../../src/cli/service/misplaced-image.js";
 import { CONTAINERS_ONLY } from "../../src/cli/service/refused-flags.js";
 import { draftService } from "../../src/cli/service/spec/create.js";
 import { mountText } from "../../src/cli/service/spec/mounts.js";
@@ -282,15 +278,17 @@ test("a process is refused what only containers have, each with its reason", (t)
   t.false(asksForChange({ resolveImage: false }, []), "it changes nothing by itself");
 });
 
-test("the failure of a program that may have been meant as an image names --image", (t) => {
-  const isAdvised = (line: string, count: number, flags: Flags = {}): boolean => {
+test("the failure of an image that may have been meant as a program names --", (t) => {
+  const advice = (line: string, count: number, flags: Flags = {}): string => {
     const typed = `service create --name web ${line}`.split(" ");
-    const error = withCommandAdvice(new ClientError("it failed"), { typed, args: typed.slice(-count), flags }, "web");
-    return /^it failed; .*"tsctl service rm web".* --image busybox\b/.test((error as Error).message);
+    const error = withCommandAdvice(new ClientError("failed"), { typed, args: typed.slice(-count), flags });
+    return (error as Error).message;
   };
-  t.true(isAdvised("busybox sleep 5 --replicas 2", 5));
-  t.false(isAdvised("-- busybox sleep 5", 3));
-  t.false(isAdvised("--image alpine busybox sleep 5", 3, { image: "alpine" }));
+  t.regex(advice("sleep 5", 2), /^failed; .*if sleep is a program of the host, put -- before it$/);
+  t.regex(advice("redis:7 -- --save 1", 4), /^failed; as in Docker, -- was passed to redis:7, [^;]*; [^;]*$/);
+  t.is(advice("busybox:1 sleep 5", 3), "failed");
+  t.is(advice("-- busybox sleep 5", 3), "failed");
+  t.is(advice("--image alpine busybox sleep 5", 3, { image: "alpine" }), "failed");
 });
 
 test("the failure of a command that has swallowed a flag names that flag", (t) => {
@@ -299,30 +297,14 @@ test("the failure of a command that has swallowed a flag names that flag", (t) =
       ["service", "create", "--image", "busybox:1", ...words],
       words.filter((one) => one !== "--"),
     ];
-    return (withCommandAdvice(new ClientError("failed"), { typed, args, flags: { image: "busybox:1" } }, "y") as Error)
+    return (withCommandAdvice(new ClientError("failed"), { typed, args, flags: { image: "busybox:1" } }) as Error)
       .message;
   };
   t.regex(advice("sleep", "5", "--replicas=2"), /^failed; the flag --replicas was passed to sleep, /);
   t.is(advice("--", "sleep", "--help"), "failed");
 });
 
-test("a misplaced image is rejected with the corrected command line", (t) => {
-  const refuse =
-    (typed: string[], args: string[], flags: Flags = {}) =>
-    () =>
-      refuseImageAsProgram({ typed, args, flags });
-  const create = ["service", "create"];
-  t.throws(refuse([...create, "nginx:1.27"], ["nginx:1.27"]), {
-    instanceOf: UsageError,
-    message:
-      'nginx:1.27 looks like an image, not a program; to use it as the image, run "tsctl service create --name nginx --image nginx:1.27"',
-  });
-  const flags = [...create, "--name", "web", "-e", "A=b c", "--"];
-  t.throws(refuse([...flags, "ghcr.io/x/y", "-v"], ["ghcr.io/x/y", "-v"], { name: "web" }), {
-    message: /run "tsctl service create --name web -e 'A=b c' --image ghcr\.io\/x\/y -- -v"$/,
-  });
-  t.notThrows(refuse([...create, "node", "nginx:1.27"], ["node", "nginx:1.27"]));
-  t.notThrows(refuse([...create, "nginx:1.27"], ["nginx:1.27"], { runtime: "container" }));
+test("an image in the place of a new command is rejected", (t) => {
   const container = { ...processService("web"), spec: draft({}).spec };
   t.throws(() => refuseImageAsArgument(container, ["nginx:1.28"]), { message: /use --image nginx:1\.28$/ });
   t.notThrows(() => refuseImageAsArgument(container, ["db:5432"]));

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import type { ExecutionContext } from "ava";
 import type { ContainerSpec, ServiceSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { oneLine } from "../../src/model/text/message-parts.js";
+import { readWorkload } from "../../src/model/workload.js";
 import { PASSWORD, RegistryBed, USER } from "../operations/image/registry-bed.js";
 import { taskOf } from "./fixtures.js";
 import { start } from "./run.js";
@@ -124,16 +125,49 @@ test("an unreachable registry causes Docker's warning", async (t) => {
   t.is(newest(t).container.image, "127.0.0.1:1/app:latest");
 });
 
-test("an image given as in docker service create is rejected, with the corrected command line", async (t) => {
-  const { status, stderr } = await run(t, {}, "create", "-p", "80:80", "nginx:1.27", "nginx", "-g", "daemon off;");
-  t.is(status, 2);
-  t.is(
-    stderr,
-    "tsctl: nginx:1.27 looks like an image, not a program\n  To use it as the image:  " +
-      "tsctl --timeout 5m service create -p 80:80 --name nginx --image nginx:1.27 -- nginx -g 'daemon off;'\n",
-  );
-  t.deepEqual(t.context.peer.calls, []);
-});
+const CREATED: readonly (readonly [line: string, image: string, args: string])[] = [
+  ["busybox rm /file", "busybox:latest", "rm /file"],
+  ["nginx:1.27", "nginx:1.27", ""],
+  ["redis:7 --save 1 --replicas 2 -d", "redis:7", "--save 1 --replicas 2 -d"],
+  ["busybox -- rm /file", "busybox:latest", "-- rm /file"],
+  ["--health-cmd -- busybox rm /file", "busybox:latest", "rm /file"],
+  ["--image alpine:3 busybox rm /file", "alpine:3", "busybox rm /file"],
+  ["--image alpine:3 -- -v", "alpine:3", "-v"],
+  ["--runtime container -- busybox:1 rm", "busybox:1", "rm"],
+];
+for (const [line, image, args] of CREATED) {
+  test(`service create ${line} runs the image ${image}`, async (t) => {
+    t.like(await run(t, {}, ..."create -d --name a --no-resolve-image".split(" "), ...line.split(" ")), { status: 0 });
+    const { container } = newest(t);
+    t.deepEqual([container.image, container.args.join(" ")], [image, args]);
+  });
+}
+
+for (const line of ["-- busybox rm /file", "--runtime process busybox rm /file"]) {
+  test(`service create ${line} runs a program of the host`, async (t) => {
+    t.like(await run(t, {}, "create", "-d", "--name", "a", ...line.split(" ")), { status: 0 });
+    t.like(readWorkload(t.context.peer.services.at(-1)!.spec!.task), {
+      kind: "process",
+      spec: { command: ["busybox", "rm", "/file"] },
+    });
+  });
+}
+
+const MISPLACED: readonly (readonly [line: string, message: RegExp])[] = [
+  ["create -p 80:80 -- nginx:1.27 -v", /^tsctl: nginx:1.27 looks like an image, .* create -p 80:80 nginx:1.27 -v\n$/s],
+  ["create -d /bin/rm /file", /^tsctl: \/bin\/rm is a path, not an image.* create -d -- \/bin\/rm \/file\n$/s],
+  ["update web busybox rm /file", /^tsctl: unexpected argument busybox .*--image busybox/s],
+  ["update web --force api -- -v", /^tsctl: unexpected argument api /],
+  ["plan web nginx", /^tsctl: unexpected argument nginx /],
+];
+for (const [line, message] of MISPLACED) {
+  test(`service ${line} is rejected, and says what to type`, async (t) => {
+    const { status, stderr } = await run(t, {}, ...line.split(" "));
+    t.is(status, 2);
+    t.regex(stderr, message);
+    t.deepEqual(t.context.peer.calls, []);
+  });
+}
 
 test("lists show images shortly, and which task runs which while they differ", async (t) => {
   const { peer } = t.context;

@@ -126,8 +126,8 @@ test("placement, resources and policies", (t) => {
 });
 
 const refusals: readonly (readonly [string, Record<string, unknown>, readonly string[], RegExp])[] = [
-  ["no command", { name: "web" }, [], /nothing to run; specify --image, or a command/],
-  ["no image", { name: "web", runtime: "container" }, [], /nothing to run; specify --image$/],
+  ["no command", { name: "web" }, [], /nothing to run; specify an image, or a program/],
+  ["no image", { name: "web", runtime: "container" }, [], /nothing to run; specify an image$/],
   ["empty command", { name: "web" }, [""], /nothing to run/],
   ["a name behind the command", {}, ["x", "--name", "web"], /^--name: the flags of a service must come before/],
   ["bad name", { name: "-" }, ["x"], /^--name: "-" is not a valid name/],

@@ -80,7 +80,7 @@ test.serial("tswarm's leader takes over Docker's objects and gives them back, an
 
     const byNameOrId = `secret ls --filter name=password --filter id=${dockerId} --format {{.Name}}`;
     t.is(await hosts.docker(byNameOrId), "password");
-    await t.throwsAsync(hosts.tsctl("service create --detach --name plain true"), {
+    await t.throwsAsync(hosts.tsctl("service create --detach --name plain -- true"), {
       message: /the process runtime needs tswarm on all managers, because Docker's .*migrate host" on d first/,
     });
     await hosts.docker(`${CREATE} --name slow --mode global --network fresh ${IMAGE} sleep 86400`);
@@ -102,10 +102,10 @@ test.serial("dockerd runs the tasks of tswarm's leader, and only those that it c
     const nodesOf = async (service: string) =>
       (await hosts.tsctl(`service ps ${service} --filter desired-state=running --format {{.Node}}`)).split("\n").sort();
 
-    await hosts.tsctl("service create --name plain --mode global sleep 86400");
+    await hosts.tsctl("service create --name plain --mode global -- sleep 86400");
     t.deepEqual(await nodesOf("plain"), ["t"]);
     await t.throwsAsync(hosts.tsctl("node promote d"), { message: /runs Docker.*plain uses the process runtime/ });
-    await hosts.tsctl("service create --detach --name stuck --constraint node.hostname==d true");
+    await hosts.tsctl("service create --detach --name stuck --constraint node.hostname==d -- true");
     await hosts.until("t", ["service", "ps", "--no-trunc", "stuck"], (text) =>
       text.includes("Docker does not support the process runtime"),
     );

@@ -10,7 +10,7 @@ export const SERVICE_GROUP: GroupEntry = {
       usage: "create [command...]",
       summary: "Create a new service",
       details:
-        "With --image, its tasks are containers and COMMAND is passed to the image. Without it, they are processes that run COMMAND on the host's filesystem. Flags must come before COMMAND",
+        "COMMAND is an image and its arguments, or with --image only the arguments. Without --image, a COMMAND after -- is a program that runs on the host's filesystem. Flags must come before COMMAND",
       load: async () => (await import("./create.js")).SERVICE_CREATE_COMMAND,
     },
     {

@@ -11,13 +11,14 @@ import { renderTable } from "../render/table.js";
 import { updateText } from "./describe.js";
 import { findForUpdate } from "./find-references.js";
 import { resolveFor, warnOfImages } from "./image-warnings.js";
-import { refuseImageAsArgument } from "./misplaced-image.js";
+import { readNewCommand, refuseImageAsArgument } from "./misplaced-image.js";
 import { addChangeFlags, addForceFlag, readServiceUpdate } from "./spec/update.js";
 import { warnOfVolumes } from "./volume-warnings.js";
 
 /** Implements `tsctl service plan SERVICE`. */
 export const planService: Action = async (invocation) => {
-  const [name = "", ...command] = invocation.args;
+  const [name = ""] = invocation.args;
+  const command = readNewCommand(invocation);
   const update = readServiceUpdate(invocation.flags, command, invocation.terminal.env);
   const connection = await invocation.connect();
   const service = await findService(connection, name);

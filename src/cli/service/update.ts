@@ -18,7 +18,7 @@ import { watchLeftFiles } from "../up/left-files.js";
 import { confirmLists } from "./confirm-lists.js";
 import { findForUpdate } from "./find-references.js";
 import { resolveFor, warnOfImages } from "./image-warnings.js";
-import { refuseImageAsArgument } from "./misplaced-image.js";
+import { readNewCommand, refuseImageAsArgument } from "./misplaced-image.js";
 import { warnOfPorts } from "./port-warnings.js";
 import { addWaitFlags, detachFrom, readWaitFlags, waitForService } from "./progress/wait.js";
 import { parseRevision, rollBackToRevision, warnOfHalfRelease, withRollbackWarnings } from "./roll-back-to.js";
@@ -27,7 +27,8 @@ import { warnOfVolumes } from "./volume-warnings.js";
 
 /** Implements `tsctl service update SERVICE`. */
 export const updateService: Action = async (invocation) => {
-  const [name = "", ...command] = invocation.args;
+  const [name = ""] = invocation.args;
+  const command = readNewCommand(invocation);
   const waiting = readWaitFlags(invocation.flags);
   const rollback = new FlagReader(invocation.flags).isSet("--rollback");
   const isChange = asksForChange(invocation.flags, command);

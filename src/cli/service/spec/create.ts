@@ -60,7 +60,7 @@ export function addCreateFlags(command: Command): void {
     .option("--name <name>", "Service name (default: random)")
     .option(
       "--runtime <runtime>",
-      "Task runtime (process, container; default: container with --image, otherwise process)",
+      "Task runtime (process, container; default: process for a program after --, otherwise container)",
     );
   addModeFlags(command, "create");
   command.option("-l, --label <key=value>", "Set a service label (repeatable)", repeated);
@@ -148,7 +148,7 @@ export function completeDraft({ spec }: ServiceDraft, { attachments, files, imag
   return { ...spec, task: image ? withImage(task, image, hasChosenPlatforms(spec)) : task };
 }
 
-/** Reads the runtime. A word that may be an image or a program counts as a program, since --image is the flag for an image. @throws UsageError */
+/** Reads the runtime. Where the arguments begin with an image, `withRuntimeFlag` has set --runtime. @throws UsageError */
 function readRuntime(
   flags: FlagReader,
   args: readonly string[],
@@ -160,8 +160,8 @@ function readRuntime(
   if (first === undefined) {
     throw new UsageError(
       runtime === "process"
-        ? "nothing to run; specify --image, or a command after the flags, such as -- node server.js"
-        : "nothing to run; specify --image",
+        ? "nothing to run; specify an image, or a program of the host after --, such as -- node server.js"
+        : "nothing to run; specify an image",
     );
   }
   if (first === "") throw new UsageError("nothing to run: the first argument is empty");
