@@ -8,6 +8,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { Cluster } from "../scripts/fabric/cluster.js";
+import { BACKUP_LABEL } from "../src/model/backups/labels.js";
 import { whileRunning } from "./remove-on-signal.js";
 import { type Figure, median, printFigures, spread } from "./table.js";
 import { dataOn, longestOutageMs, serveChangingVolume } from "./volume-move/changing-volume.js";
@@ -44,7 +45,13 @@ async function measure(): Promise<readonly Figure[]> {
   cluster.control(["backup-target", "create", "main", "--repository", share, "--password-secret", "key"]);
   const first = await round(true);
   const later: Round[] = [];
-  for (let count = 0; count < LATER_BACKUPS; count++) later.push(await round(false));
+  const stopping: Round[] = [];
+  for (let count = 0; count < LATER_BACKUPS; count++) {
+    later.push(await round(false));
+    cluster.control(["service", "update", "--label-add", `${BACKUP_LABEL.stop}=true`, "db"]);
+    stopping.push(await round(false));
+    cluster.control(["service", "update", "--label-rm", BACKUP_LABEL.stop, "db"]);
+  }
   const of = (rounds: readonly Round[], part: keyof Round) => rounds.map((one) => one[part]);
   const figures = (what: string, rounds: readonly Round[]): readonly Figure[] => [
     { what: `${what}: downtime`, value: `${spread(of(rounds, "downSeconds"))} s`, beside: "target ≤ 5 s" },
@@ -58,6 +65,11 @@ async function measure(): Promise<readonly Figure[]> {
   return [
     ...figures(`first backup of ${MEGABYTES} MB while 1 % of the files change`, [first]),
     ...figures("a later backup", later),
+    {
+      what: "… its freeze, relative to a stop",
+      value: `${(median(of(later, "downSeconds")) / median(of(stopping, "downSeconds"))).toFixed(2)} ×`,
+      beside: `${spread(of(stopping, "downSeconds"))} s; target ≤ 1 ×`,
+    },
   ];
 }
 

@@ -12,7 +12,8 @@ import { PGBENCH, Postgres } from "../scripts/database/postgres.js";
 import { witnessImage } from "../scripts/database/witness.js";
 import { Cluster } from "../scripts/fabric/cluster.js";
 import { inNamespaceCommand } from "../scripts/fabric/host-fabric.js";
-import { type Figure, printFigures, spread } from "./table.js";
+import { BACKUP_LABEL } from "../src/model/backups/labels.js";
+import { type Figure, median, printFigures, spread } from "./table.js";
 
 const HOSTS = ["host1", "host2"];
 const TRANSACTIONS_PER_SECOND = 200;
@@ -61,7 +62,7 @@ interface Round {
   readonly tookMs: number;
 }
 
-/** Runs tsctl. pgbench writes to random rows until the database stops, and then ends. */
+/** Runs tsctl. pgbench writes to random rows until the command ends or the database stops. */
 async function underLoad(...args: readonly string[]): Promise<Round> {
   const load = pgbench("--no-vacuum", "--client=4", `--rate=${TRANSACTIONS_PER_SECOND}`, "--time=3600", "--progress=5");
   try {
@@ -107,7 +108,16 @@ try {
   }
   createBackupTarget();
   const backups: Round[] = [];
-  while (backups.length < BACKUPS) backups.push(await underLoad("volume", "backup", "db"));
+  const stopping: Round[] = [];
+  while (backups.length < BACKUPS) {
+    backups.push(await underLoad("volume", "backup", "db"));
+    if (backups.length === 1) continue;
+    cluster.control(["service", "update", "--label-add", `${BACKUP_LABEL.stop}=true`, "db"]);
+    stopping.push(await underLoad("volume", "backup", "db"));
+    cluster.control(["service", "update", "--label-rm", BACKUP_LABEL.stop, "db"]);
+  }
+  const gapOf = (rounds: readonly Round[]): number => median(rounds.map(({ gapMs }) => gapMs));
+  const ratio = (): string => `${(gapOf(backups.slice(1)) / gapOf(stopping)).toFixed(2)} ×`;
   const lost = await record.lost();
   printFigures([
     {
@@ -118,6 +128,10 @@ try {
     ...figuresOf("a move", moves, "target ≤ 8 s"),
     ...figuresOf("the first backup", backups.slice(0, 1)),
     ...figuresOf("a later backup", backups.slice(1)),
+    ...figuresOf("one that stops the database", stopping),
+    ...(stopping.length > 0
+      ? [{ what: "the freeze, relative to the stop", value: ratio(), beside: "target ≤ 1 ×" }]
+      : []),
     { what: "acknowledged commits lost", value: `${lost.length} of ${record.commits.length}`, beside: "target: 0" },
   ]);
   if (lost.length > 0) process.exitCode = 1;

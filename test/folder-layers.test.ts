@@ -67,16 +67,16 @@ const AGENT: readonly Folder[] = [
   { folder: "takeover", imports: "calls engine images volumes", reason: "Compose's containers belong to no runtime" },
   { folder: "host", imports: "engine images volumes", reason: "the watch of disks and pauses only observes" },
   {
-    folder: "backups",
-    imports: "calls runtime volumes",
-    reason: "a backup reads volumes, whichever runtime writes them",
-  },
-  {
     folder: "runtime/process",
     imports: "runtime health logs volumes",
     reason: "processes run without a Docker Engine",
   },
   { folder: "usage", imports: "calls network volumes runtime/process", reason: "cgroups are read without the engine" },
+  {
+    folder: "backups",
+    imports: "calls runtime volumes usage",
+    reason: "a backup reads volumes and freezes cgroups, whichever runtime writes them",
+  },
   {
     folder: "runtime/docker",
     imports: "calls runtime health network engine images volumes project-files runtime/process",

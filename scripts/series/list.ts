@@ -153,6 +153,7 @@ export const DEEPER: readonly string[] = [
   "agent/mesh/differential",
   "agent/other-distributions",
   "cluster/database",
+  "cluster/frozen-backups",
   "daemon/flows",
   "demo/demo",
   "manager/budgets/simulation",

@@ -47,7 +47,7 @@ test("a backup that is reported as good can be restored", async (t) => {
     rmSync(largestPack());
     fails(
       "backup create db",
-      /runs again.*failed: the new backup was written, but is damaged and cannot be restored.* [Tt]he damage will not affect the next backup/s,
+      /failed: the new backup was written, but is damaged and cannot be restored.* [Tt]he damage will not affect the next backup/s,
     );
     t.regex(tsctl("why"), /its backup has failed/);
     const whole = tsctl("backup create db").trim();

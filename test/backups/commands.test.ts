@@ -28,7 +28,10 @@ test("a backup that succeeds, and one that fails, show in the commands, the metr
 
     const { status, stdout, stderr } = outcome("volume backup data");
     t.is(status, 0, stderr);
-    t.regex(oneLine(stderr), /^backing up volume data on host1 to nas\n(.*\n)* {2}db runs again/);
+    t.regex(
+      oneLine(stderr),
+      /^backing up volume data on host1 to nas\n(.*\n)* {2}copying the remaining changes while the writers are frozen/,
+    );
     t.is(tsctl("volume backups data -q"), stdout);
     const ofState = tsctl("backup --target nas");
     t.true(tsctl("backup-target backups -q").startsWith(ofState));

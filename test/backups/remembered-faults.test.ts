@@ -22,7 +22,8 @@ test("kills and damage are remembered, and a deleted repository is created again
     mkdirSync(share);
     tsctl("secret create key", key);
     tsctl("backup-target create main --password-secret key --repository", share);
-    tsctl("service create --name db --stop-grace-period 1s --mount source=db,target=/srv -- sh -c", STUBBORN);
+    const stop = "--stop-grace-period 1s --label tswarm.backup.stop=true";
+    tsctl(`service create --name db ${stop} --mount source=db,target=/srv -- sh -c`, STUBBORN);
 
     t.regex(said("backup create db", 0), /warning: task \S+ did not stop by itself and was killed/);
     t.regex(said("backup ls db", 0), /a task was killed, so the data is as after a crash: \w{8}/);

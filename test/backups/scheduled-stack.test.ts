@@ -12,7 +12,7 @@ const KEY = "0123456789abcdef0123456789abcdef";
 /** The task writes one number to both volumes when it stops, which it does only once the test lets it. */
 function composeFile(directory: string, schedule: string): string {
   const stop = `touch ${directory}/stopping; until [ -e ${directory}/go ]; do sleep 0.1; done; date +%N | tee /mnt/end >/srv/end; exit`;
-  const volume = { labels: { "tswarm.backup.schedule": schedule } };
+  const volume = { labels: { "tswarm.backup.schedule": schedule, "tswarm.backup.stop": "true" } };
   const db = {
     "x-tswarm-process": true,
     command: ["sh", "-c", `trap '${stop}' TERM; while :; do sleep 0.1; done`],

@@ -10,6 +10,7 @@ import { oneLine } from "../../src/model/text/message-parts.js";
 import { running, STEADY_LEADER, tasks, withCluster } from "../cluster/with-cluster.js";
 
 const WAIT = { limitMs: 120_000, intervalMs: 500 };
+const STOP = "tswarm.backup.stop=true";
 const IMAGE = ["--no-resolve-image", "--pull", "never", "--stop-signal", "SIGKILL", "--image", "cache:1"];
 
 test("files in anonymous volumes and bind mounts are kept or named", async (t) => {
@@ -39,7 +40,7 @@ async function database(t: ExecutionContext, cluster: Cluster): Promise<void> {
   await cluster.engines.load(makeImage({ tags: ["witness:1"], config: { Volumes: { [witness.dataFolder]: {} } } }));
   await tsctl(cluster, "volume create --node host2 db");
   const misplaced = (word: string) => (word.startsWith("source=db,") ? "source=db,target=/old-path" : word);
-  await cluster.controlMeanwhile(postgres.createArguments(1).map(misplaced));
+  await cluster.controlMeanwhile(postgres.createArguments(1, "--label", STOP).map(misplaced));
   const succeeds = async (query: string) => {
     const pgbench = join(cluster.directory, "db/package/lib/postgresql/15/bin/pgbench");
     const script = 'echo "$1" | "$0" -h 127.0.0.1 -U postgres -n -t 1 -f - postgres';
@@ -90,7 +91,7 @@ async function database(t: ExecutionContext, cluster: Cluster): Promise<void> {
 
 async function processTask(t: ExecutionContext, cluster: Cluster): Promise<void> {
   const mounts = "--mount source=own,target=/mnt --mount target=/srv";
-  await tsctl(cluster, `service create --name own ${mounts} -- sleep 1000`);
+  await tsctl(cluster, `service create --name own ${mounts} --label ${STOP} -- sleep 1000`);
   await tsctl(cluster, "exec own.1 sh -c", "echo row >/srv/rows");
   const { status, stderr } = await cluster.outcomeMeanwhile(["volume", "backup", "own"]);
   t.not(status, 0);

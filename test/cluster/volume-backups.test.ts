@@ -19,7 +19,7 @@ test("a volume is backed up by schedule and by hand, its service outlives a fail
     const script = `trap '${onStop}' TERM; echo dirty >/mnt/last; cp /mnt/row /mnt/seen; while :; do sleep 1000 & wait; done`;
     tsctl(
       ...["service", "create", "--name", "db", "--mount", "source=data,target=/mnt", "--update-monitor", "100ms"],
-      ...["--", "sh", "-c", script],
+      ...["--label", "tswarm.backup.stop=true", "--", "sh", "-c", script],
     );
     const file = (name: string) => join(tsctl("volume", "inspect", "--format", "{{.Mountpoint}}", "data").trim(), name);
     const startsAgain = async (work: () => unknown) => {

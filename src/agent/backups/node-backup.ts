@@ -16,7 +16,9 @@ import type {
 import { timestampMs } from "../../api/time.js";
 import { BACKUP_LABEL } from "../../model/backups/labels.js";
 import { removableBackups, rivalText } from "../../model/backups/makers.js";
+import { hasEnded } from "../../model/task-states.js";
 import { withSideFiles } from "../../model/volumes/side-files.js";
+import { usesVolume } from "../../model/volumes/volume-use.js";
 import type { TaskController } from "../runtime/contract.js";
 import { quote } from "../shell.js";
 import { type Volume, VolumeError } from "../volumes/contract.js";
@@ -37,6 +39,7 @@ import type { TransferNode } from "../volumes/transfer/transfer-context.js";
 import { checkSpace } from "../volumes/transfer/transfer-target.js";
 import { copyDatabase } from "./database-copy.js";
 import { writeDump } from "./dump-file.js";
+import type { FreezingNode, Frozen, GroupFreeze } from "./group-freeze.js";
 import { endangeredLogs, findDatabase, sideFileWarning } from "./mounted-databases.js";
 import { Restic, type SaveRequest } from "./restic.js";
 import { RepositoryCheck, type RepositoryDamage } from "./restic-check.js";
@@ -52,7 +55,7 @@ import {
 import { type CollectImages, saveWithImages } from "./state-images.js";
 import { uncoveredData } from "./uncovered-data.js";
 
-export interface BackupNode extends Omit<TransferNode, "identity" | "network" | "fetchImages"> {
+export interface BackupNode extends Omit<TransferNode, "identity" | "network" | "fetchImages">, FreezingNode {
   readonly nodeName: string;
   readonly controller: (taskId: string) => TaskController | undefined;
   readonly clusterId?: string | undefined;
@@ -63,7 +66,7 @@ export interface BackupNode extends Omit<TransferNode, "identity" | "network" | 
 
 export type BackupStep = Exclude<NonNullable<ResticStepRequest["step"]>, { $case: "end" }>;
 
-export type BackupStepResult = Partial<Pick<ResticStepResponse, "damage" | "volumes">> & {
+export type BackupStepResult = Partial<Pick<ResticStepResponse, "damage" | "volumes" | "needsStop">> & {
   /** The backups that the step has made or listed. */
   readonly snapshots?: readonly Snapshot[];
 };
@@ -107,12 +110,13 @@ export class NodeBackup {
     this.#scripts = new ScriptRunner({ name, unitFolder: this.#unitFolder, purpose: "backup" });
   }
 
-  /** @throws Error with one line */
+  /** @param freeze that of a final pass whose tasks still run @throws Error with one line */
   async perform(
     step: BackupStep,
     repository: Repository,
     damagedIds: readonly string[],
     signal: AbortSignal,
+    freeze?: GroupFreeze,
   ): Promise<BackupStepResult> {
     const { nodeId, noHostAccess } = this.#node;
     const host = { nodeId, noHostAccess, folder: this.#ownFolder, unitFolder: this.#unitFolder };
@@ -120,22 +124,26 @@ export class NodeBackup {
     this.progress = { bytes: 0, totalBytes: 0 };
     this.#damagedIds = damagedIds;
     if (step.$case === "prepare" || (step.$case === "copy" && step.value.isLive)) {
-      for (const line of await uncoveredData(this.#node, this.#name, step.$case === "prepare")) this.#warn(line);
+      const stops = step.$case === "prepare" && !step.value.freezes;
+      for (const line of await uncoveredData(this.#node, this.#name, stops)) this.#warn(line);
     }
     switch (step.$case) {
       case "open":
         await this.#open(restic, step.value, signal);
         return {};
       case "prepare": {
+        if (step.value.freezes && (await this.#hasSideFileOutside())) return { needsStop: true };
         const snapshots = await this.#prepare(restic, signal);
+        if (step.value.freezes) return { snapshots };
         for (const line of (await this.#node.volumes.guards?.guardUsers(this.#key, this.#name)) ?? []) this.#warn(line);
         return { snapshots };
       }
       case "copy":
+        if (freeze) return { snapshots: await this.#copyFrozen(restic, freeze, signal) };
         return {
           snapshots: await (step.value.isLive
             ? this.#copyLive(restic, signal)
-            : this.#copyExactly(restic, step.value.wasKilled, signal)),
+            : this.#copyExactly(restic, { wasKilled: step.value.wasKilled }, signal)),
         };
       case "dump":
         return { snapshots: await this.#dump(restic, step.value, signal) };
@@ -211,12 +219,17 @@ export class NodeBackup {
     const ofDatabase = await this.#copyDatabase(restic, volume, signal);
     if (ofDatabase) return ofDatabase;
     for (const line of await endangeredLogs(this.#node, this.#name)) this.#warn(line);
+    await this.#firstPass(restic, signal);
+    return [];
+  }
+
+  async #firstPass(restic: Restic, signal: AbortSignal): Promise<void> {
+    const volume = await this.#volume();
     const folder = this.#ownFolder;
     await this.#listFiles(liveManifestScript({ ...dataOf(volume), folder }), signal);
     const parent = await this.#newest(restic, ["stopped"], signal);
     await this.#save(restic, "prepare", { ...dataOf(volume), parent, bytes: 0, labels: {} }, signal);
     renameSync(join(folder, SETTLED), join(folder, SENT));
-    return [];
   }
 
   /**
@@ -256,21 +269,38 @@ export class NodeBackup {
     return this.#save(restic, "live", { ...(await this.#measure(volume, signal)), parent }, signal);
   }
 
+  /** Whether a database may be frozen in the middle of a transaction, whose journal the backup would lack. */
+  async #hasSideFileOutside(): Promise<boolean> {
+    const database = await findDatabase(this.#node, await this.#volume());
+    return database !== undefined && database.archives === undefined;
+  }
+
+  /** An agent that has restarted repeats the first pass, so that the writers do not wait for all of the reading. */
+  async #copyFrozen(restic: Restic, freeze: GroupFreeze, signal: AbortSignal): Promise<readonly Snapshot[]> {
+    const isUsed = this.#node.tasks().some((task) => !hasEnded(task) && usesVolume(task, this.#name));
+    if (isUsed && !this.#made.some(({ kind }) => kind === "prepare")) await this.#firstPass(restic, signal);
+    await this.#earlier(restic, signal);
+    return freeze.during(this.#name, (frozen) => this.#copyExactly(restic, { frozen }, frozen.signal), signal);
+  }
+
   /**
    * restic does not read a file whose inode, times and size are those in the parent snapshot. That is exact for a parent that was made at rest,
    * and for this run's first pass once the files that may have changed since have a new change time. No other snapshot is a parent.
    */
   async #copyExactly(
     restic: Restic,
-    wasKilled: boolean | undefined,
+    { wasKilled, frozen }: { readonly wasKilled?: boolean | undefined; readonly frozen?: Frozen },
     signal: AbortSignal,
   ): Promise<readonly Snapshot[]> {
     const volume = await this.#volume();
-    await this.#checkUnused();
+    if (!frozen) await this.#checkUnused();
+    const wasFrozen = frozen?.hasWriters || undefined;
     const place = { ...dataOf(volume), folder: this.#ownFolder };
-    const prepared = this.#made.find(({ kind }) => kind === "prepare");
+    const prepared = this.#made.findLast(({ kind }) => kind === "prepare");
     const isMarked = prepared !== undefined && (await this.#markChanges(volume, signal));
     const parent = isMarked ? prepared.id : await this.#newest(restic, ["stopped"], signal);
+    // A mapped page that stays dirty takes later writes without a new change time, so the next backup would miss them.
+    if (wasFrozen && !isMarked) await this.#listFiles(`sync -f ${quote(place.data)}`, signal);
     const [content] = await Promise.all([
       this.#measure(volume, signal),
       this.#listFiles(finalManifestScript(place), signal),
@@ -278,9 +308,13 @@ export class NodeBackup {
     const verify = async () => {
       await this.#scripts.check(`back up volume ${this.#name} exactly`, { text: unchangedScript(place) }, signal);
       await this.#volume();
-      await this.#checkUnused();
+      await (frozen ? frozen.check() : this.#checkUnused());
+      // Only the changed files can have such pages. Marking them again is faster than writing them out.
+      if (wasFrozen && isMarked && !(await this.#touchChanged(place.data, signal)))
+        await this.#listFiles(`sync -f ${quote(place.data)}`, signal);
     };
-    return this.#save(restic, "stopped", { ...content, parent, verify, wasKilled }, signal);
+    const facts = { ...content, wasKilled, wasFrozen };
+    return this.#save(restic, "stopped", { ...facts, parent, verify, endsAtMs: frozen?.endsAtMs }, signal);
   }
 
   /** Sets the access time, and with it the change time, of the files that had not settled before the first pass. @returns whether all have one */
@@ -289,7 +323,11 @@ export class NodeBackup {
     const folder = this.#ownFolder;
     if (!existsSync(join(folder, SENT))) return false;
     await this.#listFiles(finalManifestScript({ data, entries, folder }), signal);
-    const list = join(folder, CHANGED);
+    return this.#touchChanged(data, signal);
+  }
+
+  async #touchChanged(data: string, signal: AbortSignal): Promise<boolean> {
+    const list = join(this.#ownFolder, CHANGED);
     if (statSync(list).size === 0) return true;
     const text = `cd ${quote(data)}\nxargs -0 touch -a -c -h -- <${quote(list)}`;
     return (await this.#scripts.run({ text, isPrivileged: true }, signal)) === 0;
@@ -384,8 +422,9 @@ export class NodeBackup {
   }
 
   async #save(restic: Restic, kind: SnapshotKind, content: Content, signal: AbortSignal, timeMs = Date.now()) {
-    const { bytes, labels, file, wasKilled, ...request } = content;
-    const facts = { kind, timeMs, bytes, labels, file, wasKilled, maker: restic.maker, nodeName: this.#node.nodeName };
+    const { bytes, labels, file, wasKilled, wasFrozen, ...request } = content;
+    const { nodeName } = this.#node;
+    const facts = { kind, timeMs, bytes, labels, file, wasKilled, wasFrozen, maker: restic.maker, nodeName };
     const snapshot = await restic.save({ ...request, facts, onProgress: this.#onProgress }, signal);
     this.#made.push(snapshot);
     if (bytes > 0) this.progress = { bytes, totalBytes: bytes };
@@ -443,8 +482,8 @@ function factsOf(volume: Volume): Pick<StoredSnapshot, "labels" | "file"> {
   return { labels, file: { name: basename(volume.mountpoint), uid, gid, mode: mode & 0o777 } };
 }
 
-type Content = Pick<SaveRequest, "data" | "entries" | "parent" | "verify"> &
-  Pick<StoredSnapshot, "bytes" | "labels" | "file" | "wasKilled">;
+type Content = Pick<SaveRequest, "data" | "entries" | "parent" | "verify" | "endsAtMs"> &
+  Pick<StoredSnapshot, "bytes" | "labels" | "file" | "wasKilled" | "wasFrozen">;
 
 interface OneFile extends Pick<StoredSnapshot, "kind" | "labels" | "file"> {
   readonly name: string;

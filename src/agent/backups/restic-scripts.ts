@@ -39,6 +39,8 @@ export interface Confinement {
    * restic gets about the same low number, so this run leaves those numbers unused.
    */
   readonly judgesLocks: boolean;
+  /** restic is killed after this time, also if the agent hangs. */
+  readonly limitSeconds?: number | undefined;
 }
 
 interface Data {
@@ -82,12 +84,13 @@ const SUPERVISOR = `read -r size && head -c "$size" >/root/start || exit 1
 exec 3<&0
 (. /root/start) </dev/null 3<&- &
 pid=$!
+[ -z "$1" ] || { sleep "$1"; kill -KILL $pid; } >/dev/null 2>&1 &
 { cat <&3; kill -INT $pid; sleep ${GRACE_SECONDS}; kill -KILL $pid; } >/dev/null 2>&1 &
 while sleep 2; do echo tswarm: io $(sed -n 's/^[rw]char: //p' /proc/$pid/io 2>/dev/null); done >&2 &
 wait $pid`;
 
 export function resticScript(confinement: Confinement): string {
-  const { folder, hostname, local, data, isTrusted, isBackground, judgesLocks } = confinement;
+  const { folder, hostname, local, data, isTrusted, isBackground, judgesLocks, limitSeconds = "" } = confinement;
   const capabilities = [
     "dac_override",
     ...(data && isTrusted ? ["sys_admin"] : []),
@@ -128,7 +131,7 @@ export function resticScript(confinement: Confinement): string {
     "pivot_root . host",
     "umount --lazy /host",
     ...(judgesLocks ? ["for _ in $(seq 500); do (:); done"] : []),
-    `exec setpriv --no-new-privs --inh-caps=-all --bounding-set=${bounds} -- sh -c ${quote(SUPERVISOR)}`,
+    `exec setpriv --no-new-privs --inh-caps=-all --bounding-set=${bounds} -- sh -c ${quote(SUPERVISOR)} sh ${limitSeconds}`,
   ];
   const priority = isBackground ? "nice -n 10 ionice -t -c 2 -n 7 " : "";
   return `exec ${priority}unshare --mount --pid --ipc --uts --fork --kill-child -- sh -ec ${quote(lines.join("\n"))}`;

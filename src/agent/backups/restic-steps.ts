@@ -1,7 +1,12 @@
 /** Serves the steps of backups on a node: starts each once, and keeps its result for the leader to ask again. */
 import { createHash } from "node:crypto";
 import { rmSync } from "node:fs";
-import { ResticService, type ResticStepRequest, ResticStepResponse } from "../../api/generated/tswarm/v1/restic.js";
+import {
+  type ResticStepRequest_Freeze as Freeze,
+  ResticService,
+  type ResticStepRequest,
+  ResticStepResponse,
+} from "../../api/generated/tswarm/v1/restic.js";
 import { within } from "../../async/timeout.js";
 import { volumeNameProblem } from "../../model/volumes/volume-name.js";
 import { failedPrecondition, invalidArgument, unavailable } from "../../rpc/status-error.js";
@@ -9,6 +14,7 @@ import { type CallHandler, unaryHandler } from "../calls/call-handler.js";
 import { Semaphore } from "../concurrency.js";
 import { stepFailure } from "../volumes/volume-calls.js";
 import { backupFilesHandler } from "./backup-files.js";
+import { GroupFreeze } from "./group-freeze.js";
 import { type BackupNode, type BackupStep, type BackupStepResult, backupsFolder, NodeBackup } from "./node-backup.js";
 
 type Result = Promise<BackupStepResult>;
@@ -38,6 +44,8 @@ export class ResticSteps {
   readonly #runs = new Map<string, Run>();
   /** The runs that have ended, so that a late call of a former leader does not begin one again; each with its clean-up. */
   readonly #ended = new Map<string, Result>();
+  /** The freezes that have not ended, by their groups. */
+  readonly #freezes = new Map<string, GroupFreeze>();
   readonly #short = new Semaphore(MAX_AT_ONCE);
   readonly #long = new Semaphore(MAX_AT_ONCE);
   #isStopped = false;
@@ -94,21 +102,36 @@ export class ResticSteps {
     if (this.#ended.has(key)) throw failedPrecondition("the backup has ended on this node");
     const run = this.#runs.get(key) ?? this.#begin(key, volume);
     run.abandoned.refresh();
-    const known = run.results.get(step.$case);
+    const wanted = step.$case === "copy" ? step.value.freeze : undefined;
+    if (wanted) this.#freezes.get(wanted.groupId)?.expect(wanted.volumes);
+    // A run that turns out to need a stop is prepared again.
+    const name = step.$case === "prepare" && step.value.freezes ? "prepare to freeze" : step.$case;
+    const known = run.results.get(name);
     if (known) return known;
+    const freeze = wanted && this.#freezeOf(wanted);
     const { signal } = run.over;
     const perform = async () => {
       signal.throwIfAborted();
-      return run.work.perform(step, repository, damagedIds, signal);
+      return run.work.perform(step, repository, damagedIds, signal, freeze);
     };
-    // The final pass never waits, because its service is stopped.
+    // The final pass never waits, because its service is frozen or stopped.
     const isFinal = step.$case === "copy" && !step.value.isLive;
     const semaphore = SHORT_STEPS.includes(step.$case) ? this.#short : this.#long;
     const result = run.idle.then(() => (isFinal ? perform() : whenAdmitted(semaphore, perform, signal)));
-    run.results.set(step.$case, result);
+    run.results.set(name, result);
     // The caller gets the error.
-    run.idle = result.catch(() => undefined);
+    run.idle = result.catch(() => undefined).then(() => freeze?.leave(volume));
     return result;
+  }
+
+  #freezeOf({ groupId, volumes, limitMs }: Freeze): GroupFreeze {
+    const known = this.#freezes.get(groupId);
+    if (known) return known;
+    const freeze = new GroupFreeze(this.#node, limitMs);
+    freeze.expect(volumes);
+    freeze.thawed.addEventListener("abort", () => this.#freezes.delete(groupId));
+    this.#freezes.set(groupId, freeze);
+    return freeze;
   }
 
   #begin(key: string, volume: string): Run {

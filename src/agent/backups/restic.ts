@@ -59,13 +59,16 @@ export interface SaveRequest {
   readonly onProgress?: (progress: ResticProgress) => void;
   /** Called after restic has ended. If it throws, the snapshot is removed. */
   readonly verify?: () => Promise<void>;
+  /** When the data may change again, by `performance.now`. restic does not outlive that. */
+  readonly endsAtMs?: number | undefined;
 }
 
 type Command = Omit<ResticCommand, "stallMs"> &
+  Pick<SaveRequest, "endsAtMs"> &
   Partial<Pick<Confinement, "data" | "isBackground">> & { readonly stallMs?: number };
 
 const STALL_MS = 120_000;
-/** While a service is stopped, and while somebody waits for a list. */
+/** While a service is frozen or stopped, and while somebody waits for a list. */
 const SHORT_STALL_MS = 45_000;
 /** restic plans a prune without any I/O, and its listing of a local repository counts as none. */
 const LONG_STALL_MS = 600_000;
@@ -178,7 +181,7 @@ export class Restic {
   }
 
   async #save(request: SaveRequest, signal: AbortSignal): Promise<StoredSnapshot> {
-    const { data, entries, facts, parent, onProgress, verify } = request;
+    const { data, entries, facts, parent, onProgress, verify, endsAtMs } = request;
     const tags = tagsOf(facts);
     if (tags.some(({ length }) => length > MAX_TAG_LENGTH)) {
       throw new ResticError(
@@ -209,7 +212,7 @@ export class Restic {
       return new ResticError(text, mayBeParent ? "damaged" : "other");
     };
     const isFinal = facts.kind === "stopped";
-    const limits = { isBackground: !isFinal, stallMs: isFinal ? SHORT_STALL_MS : STALL_MS };
+    const limits = { isBackground: !isFinal, stallMs: isFinal ? SHORT_STALL_MS : STALL_MS, endsAtMs };
     try {
       await this.#runLocking(
         { args, data: { path: data, entries, access: "ro" }, read, onUnreadable, ...limits },
@@ -380,7 +383,7 @@ export class Restic {
   }
 
   async #start(
-    { data, isBackground = false, ...command }: Command,
+    { data, isBackground = false, endsAtMs, ...command }: Command,
     keyHint: string | undefined,
     signal: AbortSignal,
   ): Promise<void> {
@@ -400,6 +403,7 @@ export class Restic {
       refusesLinks:
         directoryOf(this.#volume) !== undefined && data?.path.startsWith(directoryOf(this.#volume)!) === true,
       judgesLocks: command.args[0] === "unlock",
+      limitSeconds: endsAtMs && Math.max(1, Math.ceil((endsAtMs - performance.now()) / 1000)),
     };
     const args = keyHint === undefined ? command.args : [`--key-hint=${keyHint}`, ...command.args];
     await runRestic(this.#scripts, confinement, this.#repository, { ...command, args, stallMs }, signal);

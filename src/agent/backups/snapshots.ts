@@ -24,6 +24,7 @@ export interface SnapshotFacts {
   readonly bytes: number;
   readonly nodeName: string;
   readonly wasKilled?: boolean | undefined;
+  readonly wasFrozen?: boolean | undefined;
   /** The volume's labels. A backup of the state has the cluster's id as "cluster", unless an older version made it. */
   readonly labels: Readonly<Record<string, string>>;
   readonly maker?: Maker | undefined;
@@ -52,6 +53,7 @@ const NOTE_TAG = "tswarm=volumes";
 const VOLUME_TAG = "volume=";
 const FAULT_TAG = "tswarm=faulty";
 const KILLED_TAG = "killed=true";
+const FROZEN_TAG = "frozen=true";
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 /** The period of a time, in UTC, for each rule. Weeks begin on Monday; 1 January 1970 was a Thursday. */
@@ -65,13 +67,15 @@ const PERIODS: Record<keyof Retention, (timeMs: number, index: number) => number
 };
 
 /** restic splits tags at commas, so texts are encoded. */
-export function tagsOf({ kind, bytes, nodeName, labels, wasKilled, maker, file }: SnapshotFacts): readonly string[] {
+export function tagsOf(facts: SnapshotFacts): readonly string[] {
+  const { kind, bytes, nodeName, labels, wasKilled, wasFrozen, maker, file } = facts;
   const encoded = Buffer.from(JSON.stringify(labels)).toString("base64url");
   return [
     `tswarm=${kind}`,
     `node=${encodeURIComponent(nodeName)}`,
     `bytes=${bytes}`,
     ...(wasKilled ? [KILLED_TAG] : []),
+    ...(wasFrozen ? [FROZEN_TAG] : []),
     ...(Object.keys(labels).length > 0 ? [`labels=${encoded}`] : []),
     ...(maker ? makerTags(maker) : []),
     ...(file ? [`file=${file.uid}:${file.gid}:${file.mode}:${encodeURIComponent(file.name)}`] : []),
@@ -149,6 +153,7 @@ export function readSnapshots(json: string): readonly StoredSnapshot[] {
         ...readMaker(tags),
         ...readFile(tag("file")),
         ...(tags.includes(KILLED_TAG) && { wasKilled: true }),
+        ...(tags.includes(FROZEN_TAG) && { wasFrozen: true }),
       },
     ];
   });
@@ -156,7 +161,7 @@ export function readSnapshots(json: string): readonly StoredSnapshot[] {
 }
 
 export function backupsOf(snapshots: readonly StoredSnapshot[]): readonly Backup[] {
-  return snapshots.flatMap(({ id, kind, timeMs, bytes, nodeName, labels, wasKilled, maker, file }) => {
+  return snapshots.flatMap(({ id, kind, timeMs, bytes, nodeName, labels, wasKilled, wasFrozen, maker, file }) => {
     if (kind === "prepare") return [];
     const time = timestampOf(timeMs);
     return [
@@ -168,6 +173,7 @@ export function backupsOf(snapshots: readonly StoredSnapshot[]): readonly Backup
           bytes,
           nodeName,
           wasKilled,
+          wasFrozen,
           maker,
           file,
         }),

@@ -54,7 +54,9 @@ export interface EngineResource {
 export interface ContainerHealth {
   readonly Status: "none" | "starting" | "healthy" | "unhealthy";
   readonly FailingStreak: number;
-  readonly Log?: readonly { readonly End: string; readonly ExitCode: number; readonly Output: string }[] | null;
+  readonly Log?:
+    | readonly { readonly Start?: string; readonly End: string; readonly ExitCode: number; readonly Output: string }[]
+    | null;
 }
 
 /** A container's health check. Times are in nanoseconds; 0 or a missing value stands for Docker's default. */

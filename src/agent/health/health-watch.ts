@@ -78,16 +78,18 @@ export class HealthWatch extends HealthReporter {
 
   async #run(begin: HealthState): Promise<void> {
     const { times } = this.#check;
-    const { clock, onNotYetHealthy, onHealth } = this.options;
+    const { clock, onNotYetHealthy, onHealth, frozenAgoMs = () => Infinity } = this.options;
     const stopped = this.stopped.signal;
     const startedMs = clock.steady() - this.#check.runsForMs();
     const now = () => clock.steady() - startedMs;
     for (let state: HealthState = begin; ;) {
       await clock.pause(pauseMs(state, times, now()), stopped);
       if (stopped.aborted) return;
+      if (frozenAgoMs() === 0) continue;
       const beganMs = now();
       const result = await this.#checkOnce();
       if (stopped.aborted) return;
+      if (result.status !== 0 && frozenAgoMs() <= now() - beganMs) continue;
       const phase: HealthState["phase"] = state.phase;
       state = afterCheck(state, times, result.status === 0, beganMs);
       if (result.status === 0) onHealth?.(undefined);

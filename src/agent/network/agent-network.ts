@@ -47,6 +47,7 @@ export interface AgentNetworkOptions extends SandboxSockets, TaskRecordsOptions,
   readonly proxyCaughtUp?: () => Promise<void>;
   /** Without it, no route is checked. */
   readonly connectAsProxy?: RouteChecksOptions["connect"];
+  readonly freezes?: RouteChecksOptions["freezes"];
   /** Fills in the placeholders of a task. @throws TaskError */
   readonly expand: (task: Task) => Task;
 }
@@ -97,6 +98,7 @@ export class AgentNetwork implements TaskNetwork {
       new RouteChecks({
         log,
         connect: options.connectAsProxy,
+        freezes: options.freezes,
         requestsOf: ({ id, serviceId, http }) => {
           const row = directory.view().services.get(serviceKey({ serviceId, networkId: http!.networkId }));
           return this.#rotation.of(id)?.readiness === "standby" ? [] : (row?.checks?.requests ?? []);

@@ -91,6 +91,8 @@ export interface HealthOptions {
   readonly clock: Clock;
   /** The initial phase: "healthy" for a task that an earlier agent process found healthy. */
   readonly phase: "starting" | "healthy";
+  /** Returns how long ago a backup has last frozen the task, or 0 while it does. A check of that time does not count. */
+  readonly frozenAgoMs?: (() => number) | undefined;
   /** Called after each check of a task that was never healthy. */
   readonly onNotYetHealthy?: (failure: Failure) => void;
   /**

@@ -30,7 +30,7 @@ export class TaskChecks {
   /** Whether the task gets traffic whatever its health check says. */
   readonly onlyReports: boolean;
   readonly #fellIll = new AbortController();
-  readonly #deps: Pick<TaskDependencies, "clock" | "log" | "network">;
+  readonly #deps: Pick<TaskDependencies, "clock" | "log" | "network" | "freezes">;
   readonly #task: () => Task;
   readonly #amend: (change: Partial<StepStatus>) => void;
   readonly #isUsed: boolean;
@@ -79,7 +79,9 @@ export class TaskChecks {
   /** Starts the health checks in a phase, unless they are running. @returns undefined for a task without checks */
   watch(controller: TaskController, phase: HealthOptions["phase"]): HealthMonitor | undefined {
     const onHealth = whenUnhealthy(this.#task()) === "restart" ? undefined : this.#setIllness.bind(this);
-    this.#health ??= controller.health?.({ clock: this.#deps.clock, phase, onNotYetHealthy: this.notYet, onHealth });
+    const { clock, freezes } = this.#deps;
+    const frozenAgoMs = freezes?.frozenAgoMs.bind(freezes, this.#task().id);
+    this.#health ??= controller.health?.({ clock, phase, onNotYetHealthy: this.notYet, onHealth, frozenAgoMs });
     return this.#health;
   }
 

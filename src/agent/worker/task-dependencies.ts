@@ -4,6 +4,7 @@ import type { Clock } from "../../async/clock.js";
 import type { Log } from "../../log/log.js";
 import type { Semaphore } from "../concurrency.js";
 import type { TaskController } from "../runtime/contract.js";
+import type { TaskFreezes } from "../task-freezes.js";
 import type { TaskNetwork } from "./sandbox-lifecycle.js";
 import type { SharedSandbox } from "./shared-sandbox.js";
 
@@ -17,6 +18,7 @@ export interface TaskDependencies {
   readonly network: TaskNetwork;
   /** Filled by the managers of the node's tasks; without it, no task can be a sidecar. */
   readonly shared?: Map<string, SharedSandbox>;
+  readonly freezes?: TaskFreezes | undefined;
   /** Limits how many tasks are started at once. */
   readonly starts: Semaphore;
   readonly clock: Clock;

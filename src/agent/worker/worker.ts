@@ -37,6 +37,7 @@ export interface WorkerOptions {
   /** Chooses the tasks to which that policy applies; by default all. */
   readonly isChecked?: (task: Task) => boolean;
   readonly network: TaskNetwork;
+  readonly freezes?: TaskDependencies["freezes"];
   /** Called when a task's status changed, so that managers hear of it. */
   readonly report: (taskId: string, status: TaskStatus) => void;
   /** Is told of the same changes, and may delay the removal of a task while it reads its log. */
@@ -91,6 +92,7 @@ export class Worker {
       purge: (task) => this.#executorOf(task).purge(task.id),
       refusal: refusal && ((task) => refusal(expandTask(task, this.#node))),
       network: options.network,
+      freezes: options.freezes,
       shared: new Map(),
       starts: new Semaphore(options.startsAtOnce ?? 16),
       clock: options.clock ?? systemClock,

@@ -36,7 +36,7 @@ export class RunDisplay {
 }
 
 export function phaseText(
-  { phase, volume, consistency, prepared, isUnchecked, budgetWait }: BackupRun,
+  { phase, volume, consistency, prepared, isUnchecked, budgetWait, freezes }: BackupRun,
   services = "",
 ): string {
   switch (phase) {
@@ -45,14 +45,15 @@ export function phaseText(
     case Phase.COPYING:
       if (volume === "") return "copying the manager's state";
       if (budgetWait) return `waiting, because ${budgetWait}`;
-      if (prepared) return "waiting until the tasks can be stopped";
+      if (prepared)
+        return freezes ? "waiting for the other volumes of its tasks" : "waiting until the tasks can be stopped";
       return consistency === Consistency.CONSISTENCY_DUMP
         ? "saving the output of the dump command"
         : "copying the files";
     case Phase.STOPPING:
       return `stopping ${services || "the tasks"} for the final pass`;
     case Phase.FINISHING:
-      return "copying the remaining changes";
+      return `copying the remaining changes${freezes ? " while the writers are frozen" : ""}`;
     default:
       return isUnchecked ? "checking the repository" : "removing old backups";
   }

@@ -56,7 +56,7 @@ export async function runBackup(invocation: Invocation, subject: BackupSubject):
   }
   await applyBudgetFlag(invocation, connection, { $case: "volume", value: subject.volume });
   // The leader says whether the tasks will stop, which they do only after the first pass.
-  if (started.consistency === Consistency.CONSISTENCY_STOPPED)
+  if (started.consistency === Consistency.CONSISTENCY_STOPPED && !started.freezes)
     await warnOfVolumeStop(invocation, connection, subject.volume);
   const what = `backing up ${subjectText(started)}${started.nodeName && ` on ${started.nodeName}`} to ${started.target}`;
   if (flags.detach === true) {
@@ -103,7 +103,8 @@ async function waitForBackup(invocation: Invocation, manager: Connection, starte
   await followOperation(invocation, manager, outcome, async (connection, options) => {
     let stop: Outage | undefined;
     run = await followRun(connection, run, options, isDecided, async (now, progress) => {
-      if (isFinalPass(now)) stop ??= await stopOf(connection, now, isFinalPass(started) ? undefined : terminal.now());
+      if (isFinalPass(now) && !now.freezes)
+        stop ??= await stopOf(connection, now, isFinalPass(started) ? undefined : terminal.now());
       display?.show(now, progress, stop?.names ?? "");
     });
     if (run.phase === Phase.FAILED) return;

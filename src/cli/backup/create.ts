@@ -8,7 +8,7 @@ import type { Action } from "../invocation.js";
 import { addSubjectFlags, addTargetFlag, subjectOf } from "./subject.js";
 
 const HOW =
-  "A volume is copied while its services run. Then they stop, the remaining changes are copied, and they start again. With the label tswarm.backup.dump or tswarm.backup.live, the services keep running. The new backup is checked at the end. If you press Ctrl-C, the backup continues in the cluster.";
+  "A volume is copied while its services run. Then its writers are frozen while the remaining changes are copied, which ends no connection. Redis, members of a replicated database and services with the label tswarm.backup.stop are stopped instead. With the label tswarm.backup.dump or tswarm.backup.live, nothing is frozen. The new backup is checked at the end. If you press Ctrl-C, the backup continues in the cluster.";
 
 function addFlags(command: Command): void {
   addRunFlags(command.option("--accept-size", "Do not warn if the backup is empty or has shrunk"));

@@ -17,6 +17,7 @@ import type { ProcessExecutor } from "../../agent/runtime/process/process-execut
 import type { DispatcherSession } from "../../agent/session/dispatcher-session.js";
 import type { Managers } from "../../agent/session/managers.js";
 import type { ServerGuard } from "../../agent/takeover/server-guard.js";
+import type { TaskFreezes } from "../../agent/task-freezes.js";
 import type { NodeTraffic } from "../../agent/traffic/node-traffic.js";
 import type { AnonymousData } from "../../agent/volumes/anonymous-data.js";
 import type { NodeVolumes } from "../../agent/volumes/node-volumes.js";
@@ -52,6 +53,7 @@ export interface Offers {
   readonly managers: Managers;
   readonly relay: RelayDirectory;
   readonly volumes: NodeVolumes;
+  readonly freezes: TaskFreezes;
   readonly network: AgentNetwork;
   readonly names: NameServer;
   readonly ports: PortsInUse;

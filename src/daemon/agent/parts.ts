@@ -14,13 +14,14 @@ import { host, networkReporter, reports, usage } from "./parts/reports.js";
 import { attachments, clusterImages, containers, processes } from "./parts/runtimes.js";
 import { managers, session } from "./parts/session.js";
 import { captures, localTasks, worker } from "./parts/tasks.js";
-import { backups, restores, transfers } from "./parts/volume-steps.js";
+import { backups, freezes, restores, transfers } from "./parts/volume-steps.js";
 import { anonymousData, serverGuard, volumes } from "./parts/volumes.js";
 
 export const PARTS: PartList = {
   managers,
   relay,
   volumes,
+  freezes,
   // DNS queries and traffic have waited since the last agent, so they are served first.
   network,
   // It stops before the network, which would otherwise close the sockets that are kept for the next agent.

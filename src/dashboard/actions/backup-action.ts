@@ -3,6 +3,7 @@ import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objec
 import { BackupsService } from "../../api/generated/tswarm/v1/backups.js";
 import { attempt } from "../../async/attempt.js";
 import { askForPins } from "../../diagnosis/sources/pins.js";
+import { mustStopForBackup } from "../../model/backups/freezing.js";
 import { missesNewWrites } from "../../model/backups/health.js";
 import { type BackupPolicy, effectiveLabels, parseBackupLabels } from "../../model/backups/labels.js";
 import { BackupSettingError } from "../../model/backups/setting-error.js";
@@ -24,6 +25,7 @@ interface User {
   readonly service: Service;
   /** Undefined for labels that cannot be read. The leader then refuses the backup. */
   readonly policy: BackupPolicy | undefined;
+  readonly mustStop: boolean;
 }
 
 export async function prepareBackup(
@@ -33,25 +35,27 @@ export async function prepareBackup(
   const { volume, target = "" } = action;
   const users = await usersOf(connection, volume);
   const isDumped = users.some(({ policy }) => policy?.dump);
-  const stopsTasks = !isDumped && !users.some(({ policy }) => policy?.isLive);
-  const stopped = stopsTasks ? users.map(({ service }) => service).filter(({ spec }) => !isJob(spec)) : [];
-  const names = stopped.map(serviceName).sort();
+  const hasFinalPass = !isDumped && !users.some(({ policy }) => policy?.isLive);
+  const stops = users.some(({ policy, mustStop }) => policy?.stops || mustStop);
+  const paused = hasFinalPass ? users.map(({ service }) => service).filter(({ spec }) => !isJob(spec)) : [];
+  const names = paused.map(serviceName).sort();
+  const [pause, resume] = stops ? ["stop", "start again"] : ["are frozen", "go on with their connections"];
   const stop = { cause: `the backup of ${volume}`, stops: (task: Task) => usesVolume(task, volume) };
   return {
-    basis: basisOf(action, names),
+    basis: basisOf(action, [...names, pause]),
     plan: async () => ({
       title: `Start a backup of ${volume}`,
       changes: [],
       effects: [
         `${isDumped ? "a dump of " : ""}volume ${volume} is copied to ${target ? `the target ${target}` : "its backup target"}`,
         names.length > 0
-          ? `the tasks of ${nameList(names)} stop while the last changes are copied, and then start again`
+          ? `the tasks of ${nameList(names)} ${pause} while the last changes are copied, and then ${resume}`
           : "no service stops",
         "older backups are then removed, except those that the volume's retention policy keeps",
       ],
       warnings: await stopWarnings(
         connection,
-        stopped.filter(({ spec }) => lacksBudget(spec)),
+        paused.filter(({ spec }) => stops && lacksBudget(spec)),
         () => stop,
       ),
       command: tsctl("backup create", volume, ...(target ? ["--target", target] : [])),
@@ -79,6 +83,7 @@ async function usersOf(connection: Connection, volume: string): Promise<readonly
     const use = live.flatMap((task) => volumeUses(task)).find(({ name }) => name === volume);
     if (!use) return [];
     const labels = effectiveLabels(service.spec?.annotations?.labels ?? {}, use.labels);
-    return { service, policy: attempt(() => parseBackupLabels(labels), BackupSettingError) };
+    const mustStop = use.isWritable && live.some((task) => mustStopForBackup(task, service, [volume]));
+    return { service, mustStop, policy: attempt(() => parseBackupLabels(labels), BackupSettingError) };
   });
 }

@@ -61,7 +61,7 @@ export function missesNewWrites({ phase, consistency }: BackupRun): boolean {
   return phase > (consistency === Consistency.CONSISTENCY_STOPPED ? Phase.FINISHING : Phase.CHECKING);
 }
 
-/** Tells whether the run keeps the volume's tasks stopped. */
+/** Tells whether the run keeps the volume's tasks frozen or stopped. */
 export function isFinalPass({ phase }: BackupRun): boolean {
   return phase === Phase.STOPPING || phase === Phase.FINISHING;
 }

@@ -19,6 +19,7 @@ export const BACKUP_LABEL = {
   load: `${PREFIX}.load`,
   loadOffline: `${PREFIX}.load-offline`,
   live: `${PREFIX}.live`,
+  stop: `${PREFIX}.stop`,
 } as const;
 
 /** Exempts a volume from the schedule of its service. */
@@ -47,6 +48,7 @@ export const BACKUP_LABELS: readonly Label[] = [
   ),
   serviceLabel(BACKUP_LABEL.loadOffline, "whether the load command runs while the server is stopped", "true or false"),
   serviceLabel(BACKUP_LABEL.live, "whether the files are backed up while the service runs", "true or false"),
+  serviceLabel(BACKUP_LABEL.stop, "whether a backup stops the tasks instead of freezing them", "true or false"),
 ].map((label) => ({ ...label, places: ["service", "mount"], reserves: /^tswarm\.backup/ }));
 
 export type Labels = Readonly<Record<string, string>>;
@@ -65,6 +67,8 @@ export interface BackupPolicy {
   /** Whether that command runs without the service's program. */
   readonly loadsOffline?: boolean;
   readonly isLive: boolean;
+  /** Whether the final pass stops the tasks that it would otherwise freeze. */
+  readonly stops?: boolean;
 }
 
 /** Whether a label is one of these, or is meant to be. */
@@ -136,6 +140,7 @@ export function parseBackupLabels(labels: Labels): BackupPolicy {
     dump: read(BACKUP_LABEL.dump, (text) => parseCommand(text, "writes a dump to its standard output")),
     ...(load && { load }),
     ...(read(BACKUP_LABEL.loadOffline, parseSwitch) && { loadsOffline: true }),
+    ...(read(BACKUP_LABEL.stop, parseSwitch) && { stops: true }),
     isLive: read(BACKUP_LABEL.live, parseSwitch) ?? false,
   };
   if (policy.dump && policy.isLive) {

@@ -45,7 +45,7 @@ export const LABEL_NAMES: readonly Label[] = [
   ...named({ places: ["service", "mount", "volume"] }, `tswarm.volume.scope`),
   ...named({ places: ["service", "mount"], reserves: /^tswarm\.backup/ }, `tswarm.backup.schedule
     tswarm.backup.time-zone tswarm.backup.target tswarm.backup.keep tswarm.backup.dump tswarm.backup.load
-    tswarm.backup.load-offline tswarm.backup.live`),
+    tswarm.backup.load-offline tswarm.backup.live tswarm.backup.stop`),
   ...named({ places: ["service"], reserves: /^tswarm\.schedule(?:\.|$)/ }, `tswarm.schedule tswarm.schedule.time-zone
     tswarm.schedule.overlap tswarm.schedule.max-runs tswarm.schedule.deadline tswarm.schedule.paused
     tswarm.schedule.keep tswarm.schedule.timeout`),

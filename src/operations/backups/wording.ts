@@ -27,7 +27,8 @@ export function shortSnapshotId({ id }: Snapshot): string {
 }
 
 /** The words are documented and must not change. */
-export function consistencyText({ consistency }: Snapshot): string {
+export function consistencyText({ consistency, wasFrozen }: Snapshot): string {
+  if (wasFrozen) return "frozen";
   return Consistency[consistency]?.replace("CONSISTENCY_", "").toLowerCase() ?? "unknown";
 }
 

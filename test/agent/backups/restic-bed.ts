@@ -7,6 +7,7 @@ import { join } from "node:path";
 import type { BackupNode } from "../../../src/agent/backups/node-backup.js";
 import { Restic, type ResticHost } from "../../../src/agent/backups/restic.js";
 import { ResticSteps } from "../../../src/agent/backups/restic-steps.js";
+import { TaskFreezes } from "../../../src/agent/task-freezes.js";
 import { NodeVolumes } from "../../../src/agent/volumes/node-volumes.js";
 import type { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import {
@@ -37,6 +38,7 @@ export class ResticBed {
   readonly stateDir = join(this.folder, "state");
   readonly target = join(this.folder, "target");
   readonly volumes = new NodeVolumes({ stateDir: this.stateDir, nodeId: this.nodeId });
+  readonly freezes = new TaskFreezes();
   volume = "data";
   /** The volume's folder. */
   data = "";
@@ -58,6 +60,7 @@ export class ResticBed {
       isUnit: false,
       volumes,
       tasks: () => this.tasks,
+      freezes: this.freezes,
       controller: () => undefined,
       log: (line) => t.log(line),
     };

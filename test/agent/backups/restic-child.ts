@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { Restic } from "../../../src/agent/backups/restic.js";
 import { ResticSteps } from "../../../src/agent/backups/restic-steps.js";
 import { isUnitProcess } from "../../../src/agent/daemon-unit.js";
+import { TaskFreezes } from "../../../src/agent/task-freezes.js";
 import { NodeVolumes } from "../../../src/agent/volumes/node-volumes.js";
 import { Repository, ResticStepRequest } from "../../../src/api/generated/tswarm/v1/restic.js";
 import { COPY, CREATE, END, NEVER, PREPARE, PRUNE } from "./restic-bed.js";
@@ -20,6 +21,7 @@ const steps = new ResticSteps({
   isUnit,
   volumes: new NodeVolumes({ stateDir, nodeId }),
   tasks: () => [],
+  freezes: new TaskFreezes(),
   controller: () => undefined,
   log: console.error,
 });

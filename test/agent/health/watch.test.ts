@@ -34,6 +34,8 @@ function begin(
     readonly phase?: "starting" | "healthy";
     readonly times?: Partial<typeof times>;
     readonly upMs?: number;
+    /** The seconds at which a freeze begins and ends. */
+    readonly frozen?: readonly [number, number];
   } = {},
 ): Bed {
   const clock = new ManualClock(0);
@@ -53,11 +55,20 @@ function begin(
     },
     close: () => note("close"),
   };
-  const watch = new HealthWatch(check, { clock, phase: options.phase ?? "starting" });
+  const [from, to] = options.frozen ?? [Infinity, Infinity];
+  const frozenAgoMs = () => (clock.now() < from * 1000 ? Infinity : Math.max(0, clock.now() - to * 1000));
+  const watch = new HealthWatch(check, { clock, phase: options.phase ?? "starting", frozenAgoMs });
   void watch.healthy.then(() => note("healthy"));
   void watch.unhealthy.then((failure) => note(`${writeFailure(failure)} at`));
   return { clock, watch, journal };
 }
+
+test("a check that a freeze delays does not count, none begins during it, and a later failure counts", async (t) => {
+  const { clock, journal } = begin([], { phase: "healthy", times: { retries: 1 }, frozen: [35, 80] });
+  await advance(clock, 120_000);
+  t.deepEqual(journal.slice(0, 5), ["healthy 0", "begin 30", "killed 40", "begin 100", "killed 110"]);
+  t.regex(journal[5]!, /unhealthy.* at 110$/);
+});
 
 test("the next check comes an interval after the end of the one before", async (t) => {
   const { clock, journal } = begin([

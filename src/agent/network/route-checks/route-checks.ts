@@ -10,6 +10,7 @@ import { continuedResult } from "../../../model/ingress/check-history.js";
 import { CHECK_TIMEOUT_MS } from "../../../model/ingress/check-results.js";
 import { portsOf } from "../../../model/ingress/http-targets.js";
 import { bareAddress } from "../../../model/network/address.js";
+import type { TaskFreezes } from "../../task-freezes.js";
 import type { LocalTask } from "../local-task.js";
 import { CheckLoop } from "./check-loop.js";
 import { httpGet } from "./http-get.js";
@@ -17,6 +18,7 @@ import { visit } from "./visit.js";
 
 export interface RouteChecksOptions {
   readonly log: Log;
+  readonly freezes?: TaskFreezes | undefined;
   /** Starts a connection from where the proxy's come. @throws SystemCallError */
   connect(address: string, port: number): Socket;
   requestsOf(task: LocalTask): readonly CheckRequest[];
@@ -94,12 +96,14 @@ export class RouteChecks {
     if (!target) return undefined;
     const { port } = target;
     const address = bareAddress(attachments[0]!.addressPrefix);
+    const { freezes, connect } = this.#options;
+    const ask = (signal: AbortSignal) =>
+      visit(request, (get) => httpGet(connect(address, port), target, get, CHECK_TIMEOUT_MS, signal)).catch(
+        (error: Error) => this.#warn(error),
+      );
     return new CheckLoop(continuedResult({ ...request, port }, checked.known), {
       clock: systemClock,
-      ask: (signal) =>
-        visit(request, (get) =>
-          httpGet(this.#options.connect(address, port), target, get, CHECK_TIMEOUT_MS, signal),
-        ).catch((error: Error) => this.#warn(error)),
+      ask: (signal) => freezes?.unfrozen(checked.task.id, () => ask(signal), signal) ?? ask(signal),
       onAnswer: () => this.#report(checked),
     });
   }

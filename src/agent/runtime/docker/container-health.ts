@@ -6,7 +6,7 @@
 import type { Duration } from "../../../api/generated/google/protobuf/duration.js";
 import type { ContainerCondition } from "../../engine/engine-containers.js";
 import type { ContainerDetails, ContainerHealth, ContainerHealthcheck } from "../../engine/engine-types.js";
-import { type HealthSpec, readHealthSpec } from "../../health/health-spec.js";
+import { type HealthSpec, type HealthTimes, readHealthSpec } from "../../health/health-spec.js";
 import { CANNOT_RUN, type CheckResult, notYetFailure, unhealthyFailure } from "../../health/health-text.js";
 import { HealthReporter, HealthWatch } from "../../health/health-watch.js";
 import type { ExecSession, ExecSpec, HealthOptions } from "../contract.js";
@@ -80,7 +80,12 @@ export class ContainerHealthMonitor extends HealthReporter {
       this.#lastCheck = undefined;
       return false;
     }
-    const { onHealth } = this.options;
+    const { onHealth, clock, frozenAgoMs = () => Infinity } = this.options;
+    if (isUnhealthy(container) && mayBeFromFreeze(health, spec.times, clock.now() - frozenAgoMs())) {
+      this.#lastCheck = undefined;
+      // The engine sends no event for further failures.
+      return POLL_INTERVAL_MS;
+    }
     if (isUnhealthy(container)) {
       const failure = unhealthyFailure(health.FailingStreak, lastResult(health), spec.times.timeoutMs);
       if (!onHealth) {
@@ -139,6 +144,15 @@ export class ContainerHealthMonitor extends HealthReporter {
 export function isUnhealthy({ State: state, Config: config }: Pick<ContainerDetails, "State" | "Config">): boolean {
   const { Status: status, FailingStreak: failures = 0 } = state.Health ?? {};
   return status === "unhealthy" && failures >= (config.Healthcheck?.Retries || DEFAULT_RETRIES);
+}
+
+/**
+ * Whether the failures after a freeze are too few by themselves. The engine goes on checking a frozen container, and keeps
+ * only its last results, so for more retries than that the time since the thaw has to suffice too.
+ */
+function mayBeFromFreeze({ Log: log }: ContainerHealth, { retries, intervalMs }: HealthTimes, thawMs: number): boolean {
+  const starts = (log ?? []).slice(-retries).map(({ Start: start = "" }) => Date.parse(start));
+  return starts[0]! <= thawMs + (retries - starts.length) * intervalMs;
 }
 
 function lastResult({ Log: log }: ContainerHealth): CheckResult {

@@ -6,6 +6,7 @@ import type { ManagedTask } from "../managed-task.js";
 import { TaskChecks } from "../task-checks.js";
 import type { TaskDependencies } from "../task-dependencies.js";
 import { CheckSteps } from "./check-steps.js";
+import { FreezeSteps } from "./freeze-steps.js";
 import { HookSteps } from "./hook-steps.js";
 import { NetworkSteps } from "./network-steps.js";
 import { RuntimeSteps } from "./runtime-steps.js";
@@ -23,12 +24,14 @@ export function taskSteps(task: ManagedTask, dependencies: TaskDependencies): Ta
   const borrow = sidecars.isSidecar ? sidecars.borrowSandbox : undefined;
   const network = new NetworkSteps(task, watch.serve.bind(watch), toolboxTargetId(task.current) ? noSandbox : borrow);
   const runtime = new RuntimeSteps(task, dependencies, network.connect);
+  const freezes = new FreezeSteps(task, dependencies.freezes);
   return {
     prepare: [runtime.prepare],
     start: [
       runtime.awaitAssignment,
       runtime.prepareAgain,
       sidecars.awaitOwner,
+      freezes.beforeStart,
       when(() => !watch.isWatched, runtime.launch),
       hooks.postStart,
       checks.awaitHealthy(network.serveEarly),
@@ -36,6 +39,7 @@ export function taskSteps(task: ManagedTask, dependencies: TaskDependencies): Ta
     ],
     wait: [network.adopt, runtime.reportMissingFiles, hooks.answerRequest, checks.awaitExit],
     shutdown: [
+      freezes.beforeStop,
       checks.beginStop,
       sidecars.watchEnd,
       hooks.preStop,
@@ -45,6 +49,6 @@ export function taskSteps(task: ManagedTask, dependencies: TaskDependencies): Ta
       runtime.shutdown,
       network.release,
     ],
-    parts: [sidecars, hooks, checks],
+    parts: [sidecars, hooks, checks, freezes],
   };
 }

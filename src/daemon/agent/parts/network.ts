@@ -36,6 +36,7 @@ export function network({ options, dataPlane, facts, parts }: PartContext): Part
       using namespace = openNamespace(sandboxNamespace(nodeId, INGRESS_SANDBOX));
       return connectTcp(namespace, { address, port });
     },
+    freezes: parts.freezes,
     expand: (task) => expandTask(task, templateNode),
     now: Date.now,
     log,

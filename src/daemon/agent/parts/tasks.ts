@@ -23,6 +23,7 @@ export function worker({ options: { nodeId, settings, log }, parts, all }: PartC
     executors: [...executorsOf(parts), ...(attachments ? [attachments.executor] : [])],
     ...taskPolicy(settings.containers.noHostAccess ?? false, volumes),
     node: templateNodeOf(nodeId, settings.hostname),
+    freezes: parts.freezes,
     network: withoutAttachments(network),
     report: (taskId, status) => {
       parts.session.report(taskId, status);

@@ -1,7 +1,9 @@
 /** The parts that copy the data of volumes for the leader: moves, restores and backups. */
+import { thawRecorded } from "../../../agent/backups/cgroup-freezer.js";
 import { ResticSteps } from "../../../agent/backups/restic-steps.js";
 import { RestoreSteps } from "../../../agent/backups/restore-steps.js";
 import { isUnitProcess } from "../../../agent/daemon-unit.js";
+import { TaskFreezes } from "../../../agent/task-freezes.js";
 import { nodeIngress } from "../../../agent/volumes/transfer/node-ingress.js";
 import type { PeerNetwork } from "../../../agent/volumes/transfer/peer-connections.js";
 import type { TransferNode } from "../../../agent/volumes/transfer/transfer-context.js";
@@ -24,6 +26,11 @@ export function restores(context: PartContext): Part {
   return transferring(context, (node) => new RestoreSteps(node, isolated));
 }
 
+export function freezes({ options: { runDir } }: PartContext): Part<TaskFreezes> {
+  const offers = new TaskFreezes();
+  return { offers, start: () => offers.noteThawed(thawRecorded(runDir)) };
+}
+
 export function backups(context: PartContext): Part {
   const { options, parts } = context;
   const { nodeId, settings, clusterId, writeState } = options;
@@ -32,6 +39,7 @@ export function backups(context: PartContext): Part {
       ...stepNode(context),
       nodeName: templateNodeOf(nodeId, settings.hostname).hostname,
       controller: assignedTasks(parts).controller,
+      freezes: parts.freezes,
       clusterId,
       writeState,
       collectImages: (folder, warn, signal) => parts.clusterImages.collect(folder, warn, signal),

@@ -2,18 +2,33 @@
 import type { Task } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../../api/generated/docker/swarmkit/v1/types.js";
 import { type BackupRun, BackupRun_Phase as Phase } from "../../../../api/generated/tswarm/v1/backups.js";
-import { Consistency, type Damage, type ResticStepResponse } from "../../../../api/generated/tswarm/v1/restic.js";
+import {
+  Consistency,
+  type ResticStepRequest_Copy as Copy,
+  type Damage,
+  type ResticStepResponse,
+} from "../../../../api/generated/tswarm/v1/restic.js";
 import { humanDuration, timestampMs, timestampOf } from "../../../../api/time.js";
+import { mustStopForBackup } from "../../../../model/backups/freezing.js";
 import { damageText } from "../../../../model/backups/health.js";
 import { BACKUP_LABEL } from "../../../../model/backups/labels.js";
 import { hasBudget } from "../../../../model/budgets/budget-labels.js";
 import { taskName } from "../../../../model/labels/task-label.js";
 import { isActive, isOutdated } from "../../../../model/nodes/node-state.js";
+import { ownerTaskId } from "../../../../model/sidecars.js";
 import { wasKilled } from "../../../../model/task-states.js";
+import { volumeUses } from "../../../../model/volumes/volume-use.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import { nodeNameOf } from "../../../calls/names.js";
+import { mayBeginDefault } from "../../../derived-defaults.js";
 import { createdMs } from "../../../orchestrator/slot.js";
-import { BUDGET_POLL_MS, BUDGET_WAIT_LIMIT_MS, waitedTooLong, whyBudgetWaits } from "../../../task-rules/budget.js";
+import {
+  BUDGET_POLL_MS,
+  BUDGET_WAIT_LIMIT_MS,
+  obeysBudget,
+  waitedTooLong,
+  whyBudgetWaits,
+} from "../../../task-rules/budget.js";
 import { isWanted, stateOf } from "../../../task-rules/task-life.js";
 import { PINS } from "../volumes/records.js";
 import { followsVolumes, lateUser, liveUsers, STOP_POLL_MS } from "../volumes/volume-users.js";
@@ -29,6 +44,8 @@ const CHECK_LIMIT_MS = 10 * MINUTE_MS;
 const LONG_LIMIT_MS = 24 * HOUR_MS;
 /** While tasks are stopped, the final pass gets this, and twice the time of the live pass: it may have as much to read. */
 const OUTAGE_LIMIT_MS = 10 * MINUTE_MS;
+/** The same for frozen tasks, up to the limit above. It is shorter, because their clients wait without an error. */
+const FREEZE_LIMIT_MS = MINUTE_MS;
 /** A final pass that reads nothing for this long is taken to hang. */
 const STALL_LIMIT_MS = 5 * MINUTE_MS;
 /** How long a run waits for a job that uses the volume. */
@@ -69,11 +86,11 @@ export function planRun(run: BackupRun, read: StoreReader, context: RunContext):
     case Phase.CHECKING:
       return ask(openingStep(run, read));
     case Phase.COPYING:
-      return run.prepared ? planStop(run, read, nowMs) : ask(copyingStep(run));
+      return run.prepared ? planFinalPass(run, read, nowMs) : ask(copyingStep(run));
     case Phase.STOPPING:
       return awaitUsers(run, read, nowMs);
     case Phase.FINISHING:
-      return ask({ $case: "copy", value: { isLive: false, wasKilled: run.wasKilled } });
+      return ask({ $case: "copy", value: { isLive: false, wasKilled: run.wasKilled, ...freezeOf(run, read) } });
     default: {
       const record = recordOf(read, run);
       if (run.isUnchecked) return ask({ $case: "check", value: checkAfter(run, record) });
@@ -89,16 +106,17 @@ export function afterStep(before: BackupRun, answer: ResticStepResponse, read: S
   if (run.isUnchecked) return afterCheck(run, answer.damage, nowMs);
   if (run.phase === Phase.PRUNING) return inPhase(run, Phase.DONE, nowMs);
   if (run.phase === Phase.CHECKING) {
-    const isIdle = stopsTasks(run) && usersOf(run, read).length === 0;
+    const isIdle = hasFinalPass(run) && usersOf(run, read).length === 0;
     return { ...inPhase(run, Phase.COPYING, nowMs), prepared: isIdle ? timestampOf(nowMs) : undefined };
   }
+  if (answer.needsStop) return { ...run, freezes: false };
   const [snapshot] = answer.snapshots;
   // A node finishes the backup in its first pass if a stop would discard the log of a database.
-  if (run.phase === Phase.COPYING && stopsTasks(run) && !snapshot) {
+  if (run.phase === Phase.COPYING && hasFinalPass(run) && !snapshot) {
     return { ...run, prepared: timestampOf(nowMs), livePassMs: Math.round(nowMs - timestampMs(run.since)) };
   }
   if (!snapshot) return failedRun(run, `node ${run.nodeName} reported no new backup`, nowMs);
-  const consistency = run.phase === Phase.COPYING && stopsTasks(run) ? snapshot.consistency : run.consistency;
+  const consistency = run.phase === Phase.COPYING && hasFinalPass(run) ? snapshot.consistency : run.consistency;
   return { ...inPhase(run, Phase.PRUNING, nowMs), snapshot, consistency, isUnchecked: true };
 }
 
@@ -120,15 +138,32 @@ export function withWarnings(run: BackupRun, ...lines: readonly string[]): Backu
 export function failedRun(run: BackupRun, reason: string, nowMs: number, blamesNode = false): BackupRun {
   const error = run.isUnchecked ? `backup ${run.snapshot!.id} was not checked: ${reason}` : reason;
   const isDone = run.phase === Phase.PRUNING && !run.isUnchecked;
-  return { ...inPhase(run, isDone ? Phase.DONE : Phase.FAILED, nowMs), error, blamesNode };
+  const isLongFreeze =
+    run.freezes && run.phase === Phase.FINISHING && nowMs >= timestampMs(run.since) + FREEZE_LIMIT_MS;
+  const hasStoppedTasks = isLongFreeze || run.hasStoppedTasks;
+  return { ...inPhase(run, isDone ? Phase.DONE : Phase.FAILED, nowMs), error, blamesNode, hasStoppedTasks };
 }
 
-export function stopsTasks({ consistency }: BackupRun): boolean {
+/** Whether the run freezes or stops tasks, unlike a dump or a live copy. */
+export function hasFinalPass({ consistency }: BackupRun): boolean {
   return consistency === Consistency.CONSISTENCY_STOPPED;
 }
 
 export function usersOf({ nodeId, volume }: BackupRun, read: StoreReader): readonly Task[] {
   return liveUsers(read, nodeId, [volume]);
+}
+
+export function writersOf(run: BackupRun, read: StoreReader): readonly Task[] {
+  return usersOf(run, read).filter((task) => volumeUses(task).some((use) => use.name === run.volume && use.isWritable));
+}
+
+/** Whether none of a volume's writers has to be stopped. @param frozen as for {@link mustStopForBackup} */
+export function mayFreeze(run: BackupRun, read: StoreReader, frozen: readonly string[] | undefined): boolean {
+  const serviceOf = (task: Task | undefined) => read.get("service", task?.serviceId ?? "");
+  const mustStop = (task: Task): boolean =>
+    mustStopForBackup(task, serviceOf(task), frozen) ||
+    obeysBudget(read, serviceOf(read.get("task", ownerTaskId(task) ?? task.id)));
+  return mayBeginDefault(read) && !writersOf(run, read).some(mustStop);
 }
 
 /** Says why the users of a volume must not be stopped: they would not stay stopped, or would not start again. */
@@ -166,19 +201,36 @@ function openingStep(run: BackupRun, read: StoreReader): ResticStep {
   return { $case: "open", value: { creates: createsRepository || !hasExisted, faultyIds } };
 }
 
-function copyingStep({ volume, consistency, taskId, command, changeAttempt }: BackupRun): ResticStep {
+function copyingStep({ volume, consistency, taskId, command, changeAttempt, freezes }: BackupRun): ResticStep {
   if (volume === "") return { $case: "copyState", value: changeAttempt ? { followsChange: true } : {} };
   if (consistency === Consistency.CONSISTENCY_DUMP) return { $case: "dump", value: { taskId, command } };
   if (consistency === Consistency.CONSISTENCY_LIVE) return { $case: "copy", value: { isLive: true } };
-  return { $case: "prepare", value: {} };
+  return { $case: "prepare", value: freezes ? { freezes } : {} };
 }
 
-/** Stops the tasks for all runs of the group at once, when each has had its live pass. */
-function planStop(run: BackupRun, read: StoreReader, nowMs: number): RunAction {
+function freezeOf({ freezes, groupId }: BackupRun, read: StoreReader): Pick<Copy, "freeze"> {
+  if (!freezes) return {};
+  const group = RUNS.all(read).filter((one) => one.groupId === groupId && one.phase === Phase.FINISHING);
+  const livePassMs = Math.max(...group.map((one) => one.livePassMs));
+  const limitMs = Math.min(FREEZE_LIMIT_MS + 2 * livePassMs, OUTAGE_LIMIT_MS);
+  return { freeze: { groupId, volumes: group.map(({ volume }) => volume), limitMs } };
+}
+
+/** Freezes or stops the tasks for all runs of the group at once, when each has had its live pass. */
+function planFinalPass(run: BackupRun, read: StoreReader, nowMs: number): RunAction {
   const group = RUNS.all(read).filter(
-    (one) => one.groupId === run.groupId && one.phase <= Phase.COPYING && stopsTasks(one),
+    (one) => one.groupId === run.groupId && one.phase <= Phase.COPYING && hasFinalPass(one),
   );
   if (!group.every(({ prepared }) => prepared)) return { kind: "wait", pauseMs: WAIT_POLL_MS };
+  const volumes = group.map(({ volume }) => volume);
+  if (group.every((one) => one.freezes && mayFreeze(one, read, volumes)))
+    return { kind: "write", runs: group.map((one) => inPhase(one, Phase.FINISHING, nowMs)) };
+  // A first pass that precedes a stop also guards the tasks' other volumes, so it is repeated.
+  const runs = group.filter(({ freezes }) => freezes).map((one) => ({ ...one, freezes: false, prepared: undefined }));
+  return runs.length > 0 ? { kind: "write", runs } : planStop(run, group, read, nowMs);
+}
+
+function planStop(run: BackupRun, group: readonly BackupRun[], read: StoreReader, nowMs: number): RunAction {
   const users = group.flatMap((one) => usersOf(one, read)).filter(isWanted);
   const job = users.find(({ jobIteration }) => jobIteration);
   const limitMs = job ? JOB_LIMIT_MS : hasStartingReplica(users, read, nowMs) ? START_LIMIT_MS : 0;
@@ -249,7 +301,8 @@ function whyNodeFails({ volume, nodeId }: BackupRun, read: StoreReader): string 
 function whyTimedOut(run: BackupRun, { nowMs, progressMs }: RunContext): string | undefined {
   const { phase, hasStoppedTasks, livePassMs } = run;
   const isFinal = phase === Phase.FINISHING;
-  if (isFinal && nowMs > progressMs + STALL_LIMIT_MS) {
+  // The node limits a freeze, and may have to wait for another one first.
+  if (isFinal && !run.freezes && nowMs > progressMs + STALL_LIMIT_MS) {
     return `the backup's last copy step made no progress for ${humanDuration(STALL_LIMIT_MS)}; check the repository and the node's disk`;
   }
   const isOutage = isFinal && hasStoppedTasks;

@@ -18,7 +18,7 @@ import { doubtReason, undecidedReason } from "../volumes/wait-reasons.js";
 import { backupNodeProblem } from "./node-steps.js";
 import { type VolumePolicy, volumePolicies } from "./policies.js";
 import { BACKUPS, isRunning, newestRun, RUNS, recordOf, TARGETS } from "./records.js";
-import { failedRun, isSetAside, stopsTasks, usersOf, whyNoStop } from "./run-plan.js";
+import { failedRun, hasFinalPass, isSetAside, mayFreeze, usersOf, whyNoStop } from "./run-plan.js";
 import type { Clocks } from "./schedule-plan.js";
 import { stateDigest } from "./state-digest.js";
 
@@ -121,10 +121,12 @@ export function newRun(read: StoreReader, request: RunRequest, labels: VolumePol
       `service ${name} has no running task for the command of ${BACKUP_LABEL.dump}; to find out why, run "tsctl why ${name}"`,
     );
   }
-  if (!stopsTasks(run)) return run;
-  const why = whyNoStop(run, read);
+  if (!hasFinalPass(run)) return run;
+  // The group of a scheduled run is not complete yet.
+  const freezes = !labels?.policy?.stops && mayFreeze(run, read, attempt === 0 ? [volume] : undefined);
+  const why = freezes ? undefined : whyNoStop(run, read);
   return why === undefined
-    ? { ...run, serviceIds: [...new Set(users.map(({ serviceId }) => serviceId))] }
+    ? { ...run, freezes, serviceIds: [...new Set(users.map(({ serviceId }) => serviceId))] }
     : refused(why, isSetAside(run, read));
 }
 

@@ -1,6 +1,6 @@
 /** Stores the progress of a backup together with its effects on pin and tasks. Every end of a run unlocks the pin. */
 import { type BackupRun, BackupRun_Phase as Phase } from "../../../../api/generated/tswarm/v1/backups.js";
-import { shrinkageText } from "../../../../model/backups/health.js";
+import { isFinalPass, shrinkageText } from "../../../../model/backups/health.js";
 import type { RandomBytes } from "../../../../store/object-id.js";
 import type { Transaction } from "../../../../store/transaction.js";
 import { isWanted } from "../../../task-rules/task-life.js";
@@ -24,7 +24,8 @@ export function writeRun(tx: Transaction, run: BackupRun): void {
   RUNS.put(tx, shrinkage ? withWarnings(run, shrinkageText(snapshot!, shrinkage)) : run);
   const pin = PINS.get(tx, run.volume);
   if (pin?.moveId !== run.id) return;
-  const isFrozen = run.phase === Phase.STOPPING || run.phase === Phase.FINISHING;
+  // During a freeze, the node itself holds back the tasks that would start.
+  const isFrozen = isFinalPass(run) && !run.freezes;
   PINS.put(tx, isRunning(run) ? { ...pin, isFrozen } : unlocked(pin));
 }
 
