@@ -8,7 +8,7 @@ import { DeployedFile } from "../../src/api/generated/tswarm/v1/checkout.js";
 import { systemClock } from "../../src/async/clock.js";
 import { commandWithFiles } from "../../src/cli/checkout/command-line.js";
 import { findProject } from "../../src/cli/up/project.js";
-import { oneLine } from "../../src/model/text/message-parts.js";
+import { replicaOf, volumesBesideFirst } from "../../src/model/volumes/replica-volumes.js";
 import { formerFiles, recordedFolder, recordedPath } from "../../src/stacks/checkout/former-files.js";
 import { expectStatus } from "../cli/run.js";
 import { serveVolumes } from "../cli/serve-volumes.js";
@@ -155,11 +155,12 @@ test("files in another order are refused if that changes a service", async (t) =
   t.regex(await tsctl(`up ${swapped}`), /nothing to change/);
 });
 
-test("up --scale refuses replicas that would share the first one's anonymous volume", async (t) => {
+test("up --scale gives a further replica an anonymous volume of its own", async (t) => {
   const fileWith = (keys: string) => `name: shop\nservices: { db: { ${IMAGE}, volumes: [/data], ${keys} } }`;
-  const { tsctl, write } = await start(t, { "compose.yaml": fileWith("") });
+  const { tsctl, write, specs } = await start(t, { "compose.yaml": fileWith("") });
   await tsctl("up --scale db=1");
-  t.regex(oneLine(await tsctl("up --scale db=2", 2)), /share the volume of the first replica at \/data.*"scale: 2"/);
+  await tsctl("up --scale db=2");
+  t.deepEqual(volumesBesideFirst(replicaOf(specs()[0]), 2), { "/data": "shop_db.2--data" });
   write("compose.yaml", fileWith("scale: 2"));
   await tsctl("up --scale db=3");
 });

@@ -4,10 +4,10 @@ import test from "ava";
 import { Node, Service, Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { VolumeAccessService } from "../../src/api/generated/tswarm/v1/volumes.js";
-import { lossesOf, replacedBy } from "../../src/cli/up/image-volumes.js";
 import { MEANING_OF_UP, whyNotOnDocker } from "../../src/model/docker/docker-limits.js";
 import { ANONYMOUS_DATA_LABEL } from "../../src/model/labels/node-labels.js";
 import { MEANING_LABEL } from "../../src/model/stacks/compose-meaning.js";
+import { anonymousData } from "../../src/model/volumes/unpinned-data.js";
 import type { Connection } from "../../src/operations/connection.js";
 import { ClientError } from "../../src/operations/failure.js";
 import { missingBinds } from "../../src/rollout/checks/node-obstacles.js";
@@ -64,33 +64,14 @@ test("the tasks of up stay off Docker's nodes", (t) => {
   t.is(whyNotOnDocker(services[0]!.spec.task, []), MEANING_OF_UP);
 });
 
-test("files in an image's volume count as lost only when their task is replaced", (t) => {
-  const stackWith = (image: string) => {
-    const readFile = () => Buffer.from(`services: { db: { image: "${image}" } }`);
-    return loadStack({ name: "shop", files: ["-"], directory: "/", env: {}, envFile: [], readFile });
-  };
-  const services = [Service.fromPartial({ id: "db", spec: stackWith("db:1").services[0]!.spec })];
-  const labels = { [ANONYMOUS_DATA_LABEL]: '{"task":["/data"]}' };
-  const lostBy = (image: string) =>
-    lossesOf(
-      replacedBy(planDeployment(stackWith(image), { ...EMPTY, services }, new Map())),
-      [Task.fromPartial({ id: "task", serviceId: "db", nodeId: "node" })],
-      [Node.fromPartial({ id: "node", description: { engine: { labels } } })],
-    );
-  t.deepEqual(lostBy("db:1"), []);
-  t.deepEqual(lostBy("db:2"), ["service db would lose its files in /data, a VOLUME of its image"]);
-});
-
-test("files in a disposable VOLUME hold up no command of a project", (t) => {
+test("files in a disposable VOLUME of a project are no data", (t) => {
   const labels = { [ANONYMOUS_DATA_LABEL]: '{"task":["/tmp","/var/log/app","/data"]}' };
-  const lostWith = (meaning: string) => {
-    const live = Service.fromPartial({ id: "db", spec: { annotations: { labels: { [MEANING_LABEL]: meaning } } } });
-    return lossesOf(
-      [{ name: "db", live }],
-      [Task.fromPartial({ id: "task", serviceId: "db", nodeId: "node" })],
-      [Node.fromPartial({ id: "node", description: { engine: { labels } } })],
-    ).join();
-  };
-  t.regex(lostWith("compose"), /its files in \/data,/);
-  t.regex(lostWith(""), /its files in \/tmp, \/var\/log\/app, \/data,/);
+  const dataWith = (meaning: string) =>
+    anonymousData(
+      Task.fromPartial({ id: "task", serviceId: "db", nodeId: "node" }),
+      Node.fromPartial({ id: "node", description: { engine: { labels } } }),
+      Service.fromPartial({ id: "db", spec: { annotations: { labels: { [MEANING_LABEL]: meaning } } } }),
+    );
+  t.deepEqual(dataWith("compose"), ["/data"]);
+  t.deepEqual(dataWith(""), ["/tmp", "/var/log/app", "/data"]);
 });

@@ -1,12 +1,10 @@
 /**
  * What becomes of the files in an image's VOLUME, with real engines on two hosts and a registry that only they reach.
  */
-import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { RegistryCluster } from "../../scripts/fabric/registry-cluster.js";
-import { oneLine } from "../../src/model/text/message-parts.js";
 import { splitWords } from "../../src/model/text/split-words.js";
 import { start } from "../cli/run.js";
 import { temporaryDirectory } from "../temporary-directory.js";
@@ -64,39 +62,27 @@ async function project(t: ExecutionContext, name: string, top: object = {}) {
   };
 }
 
-test.serial("after a power cut, why brings the files back, and up keeps them", async (t) => {
+test.serial("a spread replica keeps its files in a power cut, and why brings them back after down", async (t) => {
   const { cluster, tsctl, write, up, rows, problem, bringBack } = await project(t, "cut");
-  // A service that its file spreads over the nodes gets no volume for a VOLUME.
   write("old:1", { deploy: { placement: { constraints: ["node.hostname==host2"], max_replicas_per_node: 2 } } });
   await up();
   await tsctl(`exec db sh -c 'seq 100 >${ROWS}'`);
   const before = await rows();
-  t.is(await problem(), undefined);
 
   await cluster.powerOff("host2");
   cluster.heal("host2");
   await cluster.engines.of("host2").restart();
   await cluster.startDaemon("host2");
-  await cluster.until("why names the volume", async () => (await problem()) !== undefined);
-  await tsctl("start --wait");
-  t.is(await rows(), "");
+  await cluster.until("the files are back", async () => (await rows()) === before);
+  await tsctl("restart --drop-image-volumes");
+  await tsctl("service update --force cut_db");
+  t.is(await rows(), before);
+  t.is(await problem(), undefined);
 
-  // Each of these tasks leaves a volume, of which only the last one stays.
-  t.regex(
-    oneLine(await tsctl("restart --drop-image-volumes")),
-    /cut_db had files in \/var\/db\/data.* the node host2 keeps the files/,
-  );
-  t.regex(await tsctl("service restart db"), /cut_db had files in/);
-  t.regex(await tsctl("down"), /cut_db had files in/);
-  const env = cluster.engines.clientEnvironment("host2");
-  const volumes = () => execFileSync("docker", ["volume", "ls", "-q"], { env, encoding: "utf8" }).trim().split("\n");
-  await cluster.until("two volumes are left", () => volumes().length === 2);
-  const kept = volumes();
+  await tsctl("down");
   await up();
-  const { cause } = (await problem())!;
-  t.notRegex(cause, /undoes the suggested command/);
-  for (const name of kept) t.true(cause.includes(name), cause);
-
+  t.is(await rows(), "");
+  t.notRegex((await problem())!.cause, /undoes the suggested command/);
   await bringBack();
   t.is(await rows(), before);
   t.is(await problem(), undefined);
@@ -110,10 +96,6 @@ test.serial("after a power cut, why brings the files back, and up keeps them", a
 test("a VOLUME keeps its files until up -V", async (t) => {
   const { tsctl, write, up, rows, problem } = await project(t, "new", { volumes: { high: null } });
   write("new:1", { volumes: ["high:/var/db"] });
-  t.regex(
-    await up("--dry-run"),
-    /cannot tell whether .*new:1 declares a VOLUME, because no node has pulled the image yet/,
-  );
   const first = await up();
   t.regex(first, /db: the image's VOLUME \/var\/db\/data becomes the volume new_db.1--var--db--data\n.* on one node/);
   t.notRegex(first, /\/tmp becomes/);
@@ -122,7 +104,10 @@ test("a VOLUME keeps its files until up -V", async (t) => {
   await tsctl("restart");
   t.is(await tsctl("exec db cat /var/db/data/dump"), "bye\n");
   write("new:2", { volumes: ["high:/var/db"] });
-  t.regex(await up(), /VOLUME \/more becomes/);
+  await up();
+  await tsctl("exec db sh -c 'echo more >/more/rows'");
+  await tsctl("service update --force new_db");
+  t.is(await tsctl("exec db cat /more/rows"), "more\n");
   await tsctl("stack rollback --yes new");
   t.regex(await tsctl("down"), /volume new_db.1--var--db--data stays/);
   await up();
@@ -144,7 +129,8 @@ test("each replica of a spread service gets back its own files", async (t) => {
   write("old:1", { deploy: { replicas: 2 } });
   t.notRegex(await up(), /becomes the volume/);
   for (const slot of [1, 2]) await tsctl(`exec db.${slot} sh -c 'echo row ${slot} >${ROWS}'`);
-  await tsctl("service restart db");
+  await tsctl("down");
+  await up();
   t.is(await rows("db.2"), "");
   await bringBack();
   t.regex(await up(), /up to date/);

@@ -45,6 +45,11 @@ const CASES: readonly (readonly [string, Case, readonly string[]])[] = [
   ["further replicas", { keys: { deploy: { replicas: 2 } }, earlier: ofImage(OWN) }, ["shop_db.{{.Task.Slot}}--data"]],
   ["an image that has lost its VOLUME", { declared: [], earlier: ofImage(OWN) }, []],
   ["-V", { earlier: ofImage(OLD), renews: true }, [NEW]],
+  [
+    "-V and several replicas",
+    { keys: { deploy: { replicas: 2 } }, renews: true },
+    [NEW.replace("1", "{{.Task.Slot}}")],
+  ],
   ["-V and the file's volumes", { volumes: ["/data", "named:/n"], declared: [], renews: true }, [NEW, "shop_named"]],
   ["after -V", { earlier: ofImage(OLD) }, [OLD]],
   ["after -V, a path that the file now lists", { volumes: ["/data"], earlier: ofImage(OLD) }, [OLD]],
@@ -62,7 +67,7 @@ for (const [what, { volumes = [], keys = {}, declared = ["/data"], earlier, rene
       ({ stack, earlier: new Map([["shop_db", mounts]]), renewed, nowMs: NOW_MS }) as const;
     const facts = factsWith(earlier ? [earlier] : [], renews ? ["db"] : []);
     const wanted = withEarlierVolumes(stack.services[0]!, facts);
-    const takes = takesImageVolumes({ wanted, name: "shop_db", live: undefined, action: "create", changes: [] }, stack);
+    const takes = takesImageVolumes({ wanted, name: "shop_db", live: undefined, action: "create", changes: [] }, facts);
     const deployed = takes ? withImageVolumes(wanted, declared, facts).service : wanted;
     t.deepEqual(sources(deployed), expected);
     const again = withEarlierVolumes(stack.services[0]!, factsWith(lastingMounts(deployed.spec), []));

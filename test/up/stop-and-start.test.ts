@@ -4,8 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import type { Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
-import { EngineDescription, TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
-import { ANONYMOUS_DATA_LABEL } from "../../src/model/labels/node-labels.js";
+import { TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { isWanted } from "../../src/model/task-states.js";
 import { oneLine } from "../../src/model/text/message-parts.js";
 import { nameOf } from "../../src/rollout/plan/live-stack.js";
@@ -266,16 +265,9 @@ test("names, profiles and restart: true choose the services", async (t) => {
   );
 });
 
-test("nothing stops if its grace period is too short, or its files would be lost", async (t) => {
-  const { compose, running, taskOf, cluster, agent } = await startProject(t, { db: service("db:1") });
+test("nothing stops if its grace period is too short", async (t) => {
+  const { compose, running } = await startProject(t, { db: service("db:1") });
   t.regex((await compose("stop --timeout 60", 1)).stderr, /60 s is longer than the stop_grace_period of db \(/);
-  const labels = { [ANONYMOUS_DATA_LABEL]: JSON.stringify({ [taskOf("db").id]: ["/data"] }) };
-  await cluster.manager.store.update((tx) => {
-    const node = tx.get("node", agent.nodeId)!;
-    const engine = EngineDescription.fromPartial({ labels: { ...node.description!.engine?.labels, ...labels } });
-    tx.update("node", { ...node, description: { ...node.description!, engine } });
-  });
-  for (const verb of ["stop", "restart"]) t.regex((await compose(verb, 1)).stderr, /db would lose its files in \/data/);
   t.deepEqual(running(), ["db"]);
   t.regex(
     (await compose("stop -t 1 --drop-image-volumes")).stderr,

@@ -1,7 +1,9 @@
 /** Finds the files that the users of a volume keep in anonymous volumes, which no backup covers. */
+
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { BACKUP_LABEL } from "../../model/backups/labels.js";
 import { taskLabel } from "../../model/labels/task-label.js";
+import { ownVolumesOf } from "../../model/volumes/replica-volumes.js";
 import { anonymousText } from "../../model/volumes/unpinned-data.js";
 import { volumeUses } from "../../model/volumes/volume-use.js";
 import { containerOf } from "../../model/workload.js";
@@ -18,7 +20,8 @@ export async function uncoveredData(node: NodeTasks, volume: string, stops: bool
     const { state = TaskState.NEW } = task.status ?? {};
     const runs = state === TaskState.STARTING || state === TaskState.RUNNING;
     if (!runs || !volumeUses(task).some(({ name }) => name === volume)) continue;
-    const targets = await filledTargets(node.controller(task.id));
+    const own = ownVolumesOf(task);
+    const targets = (await filledTargets(node.controller(task.id))).filter((target) => !Object.hasOwn(own, target));
     if (targets.length === 0) continue;
     const fact = `task ${taskLabel(task)} has files in ${anonymousText(targets)}`;
     if (stops && !containerOf(task.spec)) {

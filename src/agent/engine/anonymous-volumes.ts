@@ -23,7 +23,7 @@ export interface MountedContainer {
 
 /** Lists the anonymous volumes of a container, its own and inherited ones; none when it no longer exists. @throws EngineError */
 export async function anonymousVolumesOf(client: EngineClient, id: string): Promise<readonly EngineAnonymousVolume[]> {
-  const container = await inspect(client, id);
+  const container = await inspectMounts(client, id);
   return container ? anonymousVolumes(container) : [];
 }
 
@@ -44,11 +44,12 @@ export async function removeUnused(client: EngineClient, volumes: readonly Engin
 /**
  * Keeps the anonymous volumes of an ended task whose container has to be removed early. They pass to a container that is never started, and that
  * counts as the task's from then on.
+ * @param except the volume for whose sake the container is removed
  * @throws EngineError
  */
-export async function keepAnonymousVolumes(client: EngineClient, id: string): Promise<void> {
-  const container = await inspect(client, id);
-  const volumes = container ? anonymousVolumes(container) : [];
+export async function keepAnonymousVolumes(client: EngineClient, id: string, except?: string): Promise<void> {
+  const container = await inspectMounts(client, id);
+  const volumes = container ? anonymousVolumes(container).filter(({ name }) => name !== except) : [];
   if (!container || volumes.length === 0) return;
   const mounts = volumes.map(({ name, target }) => ({ Type: "volume", Source: name, Target: target }));
   const body = {
@@ -60,7 +61,8 @@ export async function keepAnonymousVolumes(client: EngineClient, id: string): Pr
   await client.json({ method: "POST", path: "/containers/create", body });
 }
 
-function inspect(client: EngineClient, id: string): Promise<MountedContainer | undefined> {
+/** Returns undefined when the container no longer exists. @throws EngineError */
+export function inspectMounts(client: EngineClient, id: string): Promise<MountedContainer | undefined> {
   return client.json<MountedContainer>({ path: `/containers/${id}/json` }).catch(ignoreGone);
 }
 

@@ -171,6 +171,8 @@ export interface TaskArchives {
 
 /** A volume without a name, which belongs to its task. */
 export interface AnonymousVolume {
+  /** Only a container's volume has one. */
+  readonly name?: string;
   /** Where the task has it mounted. */
   readonly target: string;
   /** Its folder on the host. */

@@ -1,10 +1,20 @@
 /** Finds the tasks whose anonymous volumes hold files. The node reports them in its description, where managers and clients read them. */
+
 import { lstat, opendir } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { pause } from "../../async/timeout.js";
 import type { Log } from "../../log/log.js";
+import {
+  isDatabasePath,
+  keepsDatabase,
+  keepsPath,
+  keepsVolumes,
+  type OwnVolumes,
+  ownVolumesOf,
+} from "../../model/volumes/replica-volumes.js";
+import { REPORTED_NAMES } from "../../model/volumes/unpinned-data.js";
 import type { TaskController } from "../runtime/contract.js";
 
 /** Each change of the report makes the node register again, which managers allow only every few seconds. */
@@ -24,11 +34,15 @@ export interface AnonymousDataOptions {
   readonly tasks: () => readonly Task[];
   readonly controller: (taskId: string) => TaskController | undefined;
   readonly onChange: () => void;
+  /** Runs before each look. */
+  readonly onLook?: () => Promise<void> | undefined;
   readonly log: Log;
 }
 
 interface FilledVolumes {
   readonly targets: readonly string[];
+  /** Those that the task's replica keeps, which the leader may pin. */
+  readonly names: OwnVolumes;
   readonly atMs: number;
 }
 
@@ -37,6 +51,9 @@ export class AnonymousData {
   readonly #stop = new AbortController();
   #found = new Map<string, FilledVolumes>();
   #reported = this.#found;
+  #wake = new AbortController();
+  /** The ids of the running tasks of databases that have caused a look. */
+  #databases: ReadonlySet<string> = new Set();
 
   constructor(options: AnonymousDataOptions) {
     this.#options = options;
@@ -49,7 +66,9 @@ export class AnonymousData {
 
   async start(): Promise<void> {
     const { signal } = this.#stop;
-    for (; !signal.aborted; await pause(LOOK_INTERVAL_MS, signal)) {
+    for (; !signal.aborted; await pause(LOOK_INTERVAL_MS, AbortSignal.any([signal, this.#wake.signal]))) {
+      this.#wake = new AbortController();
+      await this.#options.onLook?.();
       await this.#look();
       // Do not report again only because a task has ended.
       const ended = this.#options.tasks().filter(({ status }) => status?.state !== TaskState.RUNNING);
@@ -60,6 +79,15 @@ export class AnonymousData {
     }
   }
 
+  /** Looks at once at a database that has started, so that its data is pinned before a drain could leave it behind. */
+  onTasks(): void {
+    const isNew = (task: Task): boolean =>
+      task.status?.state === TaskState.RUNNING && keepsDatabase(task) && Object.keys(ownVolumesOf(task)).length === 0;
+    const ids = new Set(this.#options.tasks().flatMap((task) => (isNew(task) ? task.id : [])));
+    if (!ids.isSubsetOf(this.#databases)) this.#wake.abort();
+    this.#databases = ids;
+  }
+
   stop(): void {
     this.#stop.abort();
   }
@@ -67,23 +95,39 @@ export class AnonymousData {
   async #look(): Promise<void> {
     const { tasks, controller, log } = this.#options;
     const found = new Map<string, FilledVolumes>();
-    for (const { id, status } of tasks()) {
+    for (const task of tasks()) {
+      const { id, status } = task;
       if (status?.state !== TaskState.RUNNING || found.size === MAX_TASKS || this.#stop.signal.aborted) continue;
       let entry = this.#found.get(id);
       try {
         const atMs = performance.now();
-        if (!entry || atMs > entry.atMs + KEEP_MS) entry = { targets: await filledTargets(controller(id)), atMs };
+        if (!entry || atMs > entry.atMs + KEEP_MS) entry = { ...(await findingsOf(task, controller(id))), atMs };
       } catch (error) {
         log.debug?.(`cannot look at the anonymous volumes of task ${id}: ${(error as Error).message}`);
       }
-      if (entry && entry.targets.length > 0) found.set(id, entry);
+      if (entry && entry.targets.length + Object.keys(entry.names).length > 0) found.set(id, entry);
     }
     this.#found = found;
   }
 }
 
 function textOf(findings: Iterable<readonly [string, FilledVolumes]>): string {
-  return JSON.stringify(Object.fromEntries([...findings].map(([id, { targets }]) => [id, targets])));
+  const all = [...findings];
+  const named = all.flatMap(([id, { names }]) => (Object.keys(names).length > 0 ? [[id, names]] : []));
+  return JSON.stringify({
+    ...Object.fromEntries(all.map(([id, { targets }]) => [id, targets])),
+    ...(named.length > 0 && { [REPORTED_NAMES]: Object.fromEntries(named) }),
+  });
+}
+
+/** A database's directory counts before it has files. @throws Error when the task's runtime does not answer */
+async function findingsOf(task: Task, controller: TaskController | undefined): Promise<Omit<FilledVolumes, "atMs">> {
+  const targets = await filledTargets(controller);
+  const volumes = keepsVolumes(task) ? ((await controller?.anonymousVolumes?.()) ?? []) : [];
+  const kept = volumes.filter(
+    ({ target }) => keepsPath(task, target) && (targets.includes(target) || isDatabasePath(task, target)),
+  );
+  return { targets, names: Object.fromEntries(kept.flatMap(({ name, target }) => (name ? [[target, name]] : []))) };
 }
 
 /** Returns the targets of a running task's anonymous volumes that hold files. @throws Error when its runtime does not answer */

@@ -1,9 +1,11 @@
 /** Stores volumes in the node's Docker Engine. */
+
 import { existsSync, mkdirSync, opendirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import type { StandaloneContainer } from "../../api/generated/tswarm/v1/volumes.js";
 import { NODE_LABEL, TASK_LABEL, TASK_NAME_LABEL } from "../../model/labels/spec-labels.js";
+import { ANONYMOUS_NAME } from "../../model/volumes/unpinned-data.js";
 import { boundDevice, cleanPath, directoryOf, isWithin } from "../../model/volumes/volume-directories.js";
 import { syncFolder } from "../../security/at-rest/durable-folder.js";
 import { Semaphore } from "../concurrency.js";
@@ -154,8 +156,11 @@ export class EngineVolumes implements VolumeStore {
     for (const container of await this.#containersOf(name)) {
       const { taskId, isRunning } = this.#referenceOf(container);
       if (taskId === undefined || isRunning || taskIds?.has(taskId) === false) continue;
-      if (container.Labels?.[TASK_LABEL]) await withVolumeErrors(keepAnonymousVolumes(this.#client, container.Id));
-      const request = { method: "DELETE", path: `/containers/${container.Id}`, query: { v: "1", force: "1" } } as const;
+      if (container.Labels?.[TASK_LABEL])
+        await withVolumeErrors(keepAnonymousVolumes(this.#client, container.Id, name));
+      // A replica's own volume would go with the container that it was created for.
+      const query = { v: ANONYMOUS_NAME.test(name) ? "0" : "1", force: "1" };
+      const request = { method: "DELETE", path: `/containers/${container.Id}`, query } as const;
       await this.#client.json(request).catch((error: unknown) => {
         if (!isStatus(error, 404)) throw volumeError(error);
       });

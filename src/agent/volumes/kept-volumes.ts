@@ -1,6 +1,6 @@
 /**
- * Keeps the anonymous volumes in which the tasks of Compose projects have left files. An ended container holds its
- * volumes and says whose they are, also after a power cut. Before it is removed, a record takes its place.
+ * Keeps the anonymous volumes in which tasks have left files. An ended container holds its volumes
+ * and says whose they are, also after a power cut. Before it is removed, a record takes its place.
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { rename, rm, writeFile } from "node:fs/promises";
@@ -12,11 +12,12 @@ import { unlessMissing } from "../../host/missing-file.js";
 import type { Log } from "../../log/log.js";
 import { NODE_LABEL, TASK_LABEL, TASK_NAME_LABEL } from "../../model/labels/spec-labels.js";
 import { isOneOff } from "../../model/labels/task-label.js";
-import { hasComposeMeaning, MEANING_LABEL } from "../../model/stacks/compose-meaning.js";
 import { isMapping, jsonOf } from "../../model/text/decode.js";
 import { isDisposable, largestAndLast } from "../../model/volumes/image-volumes.js";
+import { ownVolumesOf } from "../../model/volumes/replica-volumes.js";
 import { ANONYMOUS_NAME } from "../../model/volumes/unpinned-data.js";
-import { PER_NODE, VOLUME_SCOPE_LABEL } from "../../model/volumes/volume-use.js";
+import { cleanPath } from "../../model/volumes/volume-directories.js";
+import { isPerNode } from "../../model/volumes/volume-scope.js";
 import { readWorkload } from "../../model/workload.js";
 import { makeFolder, syncFolder } from "../../security/at-rest/durable-folder.js";
 import { Semaphore } from "../concurrency.js";
@@ -72,8 +73,21 @@ export class KeptVolumes {
    * @throws EngineError
    */
   async keep(containerId: string, task: Task | undefined): Promise<readonly string[]> {
-    if (task && !hasComposeMeaning(task.serviceAnnotations?.labels)) return [];
+    await this.markTaken();
     return this.#turns.run(() => this.#record(containerId, task));
+  }
+
+  /** Records the volumes that have become a replica's own, so that they outlast their containers and the week. */
+  markTaken(): Promise<void> {
+    return this.#turns.run(async () => {
+      for (const task of this.#options.tasks()) {
+        for (const [target, name] of Object.entries(ownVolumesOf(task))) {
+          if (!ANONYMOUS_NAME.test(name) || this.#records.get(name)?.isTaken) continue;
+          const [service, replica] = [task.serviceAnnotations?.name ?? "", String(task.slot)];
+          await this.#write({ name, service, replica, taskId: task.id, target, endedMs: 0, isTaken: true });
+        }
+      }
+    });
   }
 
   /** Says which of the node's volumes are kept. What is not found within the limit is in the next answer. */
@@ -95,8 +109,9 @@ export class KeptVolumes {
   }
 
   /** Deletes the volumes that are too old, and those that are neither the last nor the largest. @throws EngineError */
-  sweep(): Promise<void> {
+  async sweep(): Promise<void> {
     const { client, tasks, folder } = this.#options;
+    await this.markTaken();
     return this.#turns.run(async () => {
       if (this.#records.size === 0) return;
       await this.#look();
@@ -142,7 +157,7 @@ export class KeptVolumes {
   /** Records the volumes of the containers that have ended. */
   async #look(): Promise<void> {
     const { nodeId } = this.#options;
-    const containers = await this.#containers([`${NODE_LABEL}=${nodeId}`, MEANING_LABEL]);
+    const containers = await this.#containers([`${NODE_LABEL}=${nodeId}`, TASK_LABEL]);
     const ended = containers.filter((one) => ["exited", "dead"].includes(one.State) && anonymousNames(one).length > 0);
     this.#inUse = new Set(containers.filter(({ State }) => State === "running").flatMap(anonymousNames));
     this.#seen = new Set(ended.map(({ Id }) => Id).filter((id) => this.#seen.has(id)));
@@ -164,13 +179,14 @@ export class KeptVolumes {
     const request = { path: `/containers/${containerId}/json` };
     const container = await client.json<InspectedContainer>(request).catch(ignoreGone);
     const labels = container?.Config.Labels ?? {};
-    if (!container || !hasComposeMeaning(labels)) return [];
+    if (!container) return [];
     const taskId = labels[TASK_LABEL] ?? "";
     const task = known ?? tasks().find(({ id }) => id === taskId);
     const [service = "", replica = ""] = labels[TASK_NAME_LABEL]?.split(".") ?? [];
-    if (task ? !keepsFiles(task) : replica === "run") return [];
+    const all = anonymousVolumes(container);
+    const keeps = task ? keepsFiles(task) : !["run", "toolbox"].includes(replica);
     const endedMs = Math.max(Date.parse(container.State.FinishedAt ?? "") || 0, Date.parse(container.Created));
-    const volumes = anonymousVolumes(container).filter(({ target }) => !isDisposable(target));
+    const volumes = all.filter(({ target }) => keeps && !isDisposable(target) && !isCacheAt(task, target));
     for (const { name, path, target } of volumes) {
       const before = this.#records.get(name);
       // A volume that was passed on belongs to the task that has ended last.
@@ -182,7 +198,7 @@ export class KeptVolumes {
       const size = Number.parseInt(await runDu([path], MEASURE_LIMIT_MS, ["--bytes"]), 10);
       await this.#write({ ...record, ...(size >= 0 && { sizeBytes: size }) });
     }
-    return volumes.map(({ name }) => name).filter((name) => this.#records.has(name));
+    return all.map(({ name }) => name).filter((name) => this.#records.has(name));
   }
 
   /** A full disk must not keep a container from being removed. Without its record, the volume merely stays. */
@@ -219,8 +235,12 @@ export class KeptVolumes {
 
 /** The files of a job and of a one-off task are meant to end with it, and so are those of a cache. */
 function keepsFiles(task: Task): boolean {
-  const isCache = task.serviceAnnotations?.labels[VOLUME_SCOPE_LABEL] === PER_NODE;
-  return !isCache && !isOneOff(task) && task.jobIteration === undefined;
+  return !isPerNode(task.serviceAnnotations?.labels) && !isOneOff(task) && task.jobIteration === undefined;
+}
+
+function isCacheAt(task: Task | undefined, path: string): boolean {
+  const { mounts } = readWorkload(task?.spec).settings;
+  return mounts.some(({ target, volumeOptions }) => cleanPath(target) === path && isPerNode(volumeOptions?.labels));
 }
 
 function anonymousNames({ Mounts: mounts }: ListedContainer): readonly string[] {

@@ -1,11 +1,13 @@
 /** Finds the volumes and the services of a dead node that have to get the same new node. The module is pure. */
+
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { stackOf } from "../../model/labels/stack-labels.js";
 import { isDown } from "../../model/nodes/node-state.js";
 import { tiedNode } from "../../model/nodes/node-ties.js";
 import { serviceNetworks } from "../../model/service-spec.js";
+import { isSpread } from "../../model/volumes/volume-use.js";
 import { serviceName } from "../../operations/objects.js";
-import { isSpread, watchesNode } from "../../stacks/project/one-node.js";
+import { watchesNode } from "../../stacks/project/one-node.js";
 import type { NodeData, NodeFacts } from "./retire-data.js";
 
 export interface VolumeGroup {

@@ -13,8 +13,6 @@ import { CommandError } from "../failure.js";
 import type { Action } from "../invocation.js";
 import { warnOfUpdate } from "../member-warnings.js";
 import { printChanged } from "../render/list.js";
-import { printWarnings } from "../render/warnings.js";
-import { watchLeftFiles } from "../up/left-files.js";
 import { addWaitFlags, detachFrom, readWaitFlags, waitForService } from "./progress/wait.js";
 import { warnOfVolumes } from "./volume-warnings.js";
 
@@ -38,7 +36,6 @@ const restartServices: Action = async (invocation) => {
     await warnOfVolumes(invocation, connection, { current: service, spec });
     await warnOfUpdate(invocation, connection, service, spec, "update");
   }
-  const leftFiles = await watchLeftFiles(connection, [...services.values()]);
   for (const [id, service] of services) {
     await changeService(connection, service, forced, { resolve: ResolveImages.WHEN_NEW });
     await applyBudgetFlag(invocation, connection, { $case: "serviceId", value: id });
@@ -50,7 +47,6 @@ const restartServices: Action = async (invocation) => {
     const status = await waitForService(invocation, connection, { ...one, rollbackWanted: false }, waiting);
     if (status) return status;
   }
-  printWarnings(invocation.terminal, await leftFiles());
   return undefined;
 };
 

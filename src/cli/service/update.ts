@@ -13,8 +13,6 @@ import { FlagReader } from "../flag-reader.js";
 import type { Action, Invocation } from "../invocation.js";
 import { warnOfUpdate } from "../member-warnings.js";
 import { printChanged } from "../render/list.js";
-import { printWarnings } from "../render/warnings.js";
-import { watchLeftFiles } from "../up/left-files.js";
 import { confirmLists } from "./confirm-lists.js";
 import { findForUpdate } from "./find-references.js";
 import { resolveFor, warnOfImages } from "./image-warnings.js";
@@ -38,7 +36,6 @@ export const updateService: Action = async (invocation) => {
   const update = readServiceUpdate(invocation.flags, command, invocation.terminal.env);
   const connection = await invocation.connect();
   const service = await findService(connection, name);
-  const leftFiles = await watchLeftFiles(connection, [service]);
   refuseImageAsArgument(service, command);
   let after: ServiceSpec | undefined;
   let said: readonly string[] = [];
@@ -67,9 +64,7 @@ export const updateService: Action = async (invocation) => {
   if (!after || changedList(service.spec, after)) await confirmLists(connection, service);
   const needsAllReplicas = invocation.flags.replicas !== undefined;
   const awaited = { ...changed, rollbackWanted: !isChange, needsAllReplicas };
-  const status = await waitForService(invocation, connection, awaited, waiting);
-  printWarnings(invocation.terminal, await leftFiles());
-  return status;
+  return waitForService(invocation, connection, awaited, waiting);
 };
 
 /** Defines `tsctl service update` and its flags. */
@@ -97,7 +92,6 @@ export const rollBackServiceCommand: Action = async (invocation) => {
   const revision = new FlagReader(invocation.flags).value("--to", parseRevision);
   const connection = await invocation.connect();
   const service = await findService(connection, name);
-  const leftFiles = await watchLeftFiles(connection, [service]);
   if (revision === undefined) await rollBack(invocation, connection, service);
   else await rollBackToRevision(invocation, connection, service, revision);
   await warnOfHalfRelease(invocation, connection, service);
@@ -106,9 +100,7 @@ export const rollBackServiceCommand: Action = async (invocation) => {
   printChanged(invocation, [changed], "name");
   if (waiting.detach) return detachFrom(invocation, connection, [changed]);
   await confirmLists(connection, service);
-  const status = await waitForService(invocation, connection, { ...changed, rollbackWanted: true }, waiting);
-  printWarnings(invocation.terminal, await leftFiles());
-  return status;
+  return waitForService(invocation, connection, { ...changed, rollbackWanted: true }, waiting);
 };
 
 function rollBack(invocation: Invocation, connection: Connection, service: Service): Promise<void> {

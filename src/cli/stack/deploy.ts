@@ -24,7 +24,6 @@ import type { Invocation } from "../invocation.js";
 import { warnOfDeployment } from "../member-warnings.js";
 import { printWarnings } from "../render/warnings.js";
 import { markAnswers } from "../short-help.js";
-import { watchLeftFiles } from "../up/left-files.js";
 import { reportAddresses } from "./addresses/report.js";
 import type { EarlierBuilds } from "./build.js";
 import { composeWarnings } from "./compose-warnings.js";
@@ -167,10 +166,6 @@ export async function deployLoaded(
       ...basis.planWith([checkout.edits, ...edits]),
       deployedVariables,
     };
-    const leftFiles = await watchLeftFiles(
-      connection,
-      deployment.services.map(({ spec, before }) => spec && before),
-    );
     const unconfirmedLists = await watchLists(connection, deployment.detach ? [] : deployment.services);
     const outcome = await aroundRollout(
       () => carryOut(invocation, connection, deployment, display),
@@ -185,7 +180,6 @@ export async function deployLoaded(
     const lost = await schemaLossWarnings(connection, plan.stack);
     // --strict does not count this: the schema migration may concern other data, or may have been repeated by hand.
     printWarnings(given.terminal, lost);
-    printWarnings(given.terminal, await leftFiles());
     printWarnings(given.terminal, await unconfirmedLists());
     display.conclude(summary(plan.stack, display, deployment.detach, isImagesOnly, lost.length > 0));
     await reportAddresses(given, connection, plan.stack, beganMs);

@@ -11,7 +11,6 @@ import { ExitCode } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import { forEachArgument } from "../inspect.js";
 import type { Action } from "../invocation.js";
-import { watchLeftFiles } from "../up/left-files.js";
 import { StackDisplay } from "./display.js";
 import { stayingVolumes } from "./volumes.js";
 
@@ -30,7 +29,6 @@ const removeStacks: Action = async (invocation) => {
       const services = await listServices(connection, { labels: { [STACK_LABEL]: stack } });
       const staying = await stayingVolumes(connection, services);
       for (const line of await removalWarnings(connection, services)) display.warn(line);
-      const leftFiles = await watchLeftFiles(connection, services);
       await beforeRemoval(connection, stack, services);
       const left = await removeStack(connection, stack, {
         now: terminal.now,
@@ -41,7 +39,6 @@ const removeStacks: Action = async (invocation) => {
         tell: (text) => display.tell(text),
       });
       for (const line of staying) display.tell(line);
-      for (const line of await leftFiles()) display.warn(line);
       const explanation = detach
         ? `was not removed, because tasks that are still stopping use it; to remove it once they have stopped, run "tsctl stack rm ${stack}"`
         : "is still in use and was not removed";

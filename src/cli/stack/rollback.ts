@@ -28,7 +28,6 @@ import { visible } from "../render/table.js";
 import { printWarnings } from "../render/warnings.js";
 import { addWaitFlags } from "../service/progress/wait.js";
 import { checkOptions } from "../service/volume-warnings.js";
-import { watchLeftFiles } from "../up/left-files.js";
 import { parseWhole } from "../values/amount.js";
 import { reportAddresses } from "./addresses/report.js";
 import { StackDisplay } from "./display.js";
@@ -70,13 +69,8 @@ const rollBack: Action = async (invocation) => {
     if (flags.isSet("--dry-run")) return ExitCode.success;
     if (hasChanges) await confirm(invocation);
     const beganMs = invocation.terminal.now();
-    const leftFiles = await watchLeftFiles(
-      connection,
-      deployment.services.map(({ spec, before }) => spec && before),
-    );
     const unconfirmedLists = await watchLists(connection, settings.detach ? [] : deployment.services);
     const outcome = await carryOut(invocation, connection, deployment, display);
-    for (const line of await leftFiles()) display.warn(line);
     if (outcome !== ExitCode.success) return outcome;
     printWarnings(invocation.terminal, await unconfirmedLists());
     const done = `${hasChanges ? "" : "nothing to change: "}the stack ${stack} runs release ${wanted}`;

@@ -1,11 +1,12 @@
 /** Warns of what a deployment or a removal means for a stack's volumes: missing, renamed, restored or left behind. */
+
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { DeploymentsService } from "../../api/generated/tswarm/v1/deployments.js";
 import { lostMigrationsText } from "../../model/backups/lost-schema-migrations.js";
 import { hasComposeMeaning } from "../../model/stacks/compose-meaning.js";
 import { refusalOf } from "../../model/status/sentence-facts.js";
 import { ANONYMOUS_NAME } from "../../model/volumes/unpinned-data.js";
-import { namesVolumes, slotUser, volumeUses } from "../../model/volumes/volume-use.js";
+import { mayHaveVolumes, namesVolumes, slotUser, volumeUses } from "../../model/volumes/volume-use.js";
 import { mountsOf } from "../../model/workload.js";
 import { findBackups } from "../../operations/backups/calls.js";
 import type { Connection } from "../../operations/connection.js";
@@ -95,7 +96,7 @@ async function targetFlags(connection: Connection, { volumes }: FormerStack): Pr
 
 /** Returns a line for each pinned volume of a stack's services, which stays when they are removed. */
 export async function stayingVolumes(connection: Connection, services: readonly Service[]): Promise<readonly string[]> {
-  if (!services.some(({ spec }) => namesVolumes(spec?.task, spec?.annotations))) return [];
+  if (!services.some(({ spec }) => mayHaveVolumes(spec))) return [];
   const ids = new Set(services.map(({ id }) => id));
   const { pins, uses } = await listPins(connection);
   const nodeNames = new Map(pins.map(({ name, nodeName, nodeId }) => [name, nodeId === "" ? "" : nodeName]));

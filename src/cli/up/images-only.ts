@@ -20,7 +20,6 @@ import { readOrRefuse } from "../stack/files.js";
 import { refuseBesideImagesOnly } from "../stack/load.js";
 import { PlanBasis } from "../stack/plan-basis.js";
 import { dryRun } from "./dry-run.js";
-import { refuseReplacement, replacedBy } from "./image-volumes.js";
 import type { ComposeProject } from "./project.js";
 import { withPullOrBuild } from "./pull-or-build.js";
 import { withPulls } from "./pull-policy.js";
@@ -76,8 +75,5 @@ export async function upImagesOnly(run: DeploymentCommand, project: ComposeProje
     edits: [edits],
     adjust: release.adjust,
     builds: stack.services.some(({ build }) => build),
-    async beforeChanges(plan) {
-      if (!flags.isSet("--drop-image-volumes")) await refuseReplacement(connection, stack.name, replacedBy(plan));
-    },
   });
 }

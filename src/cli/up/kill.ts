@@ -17,7 +17,6 @@ import { printWarnings } from "../render/warnings.js";
 import { markAnswers } from "../short-help.js";
 import { isRunning } from "../task/running.js";
 import { parseSignal } from "../values/text.js";
-import { refuseReplacement } from "./image-volumes.js";
 import { addServicesFlags } from "./project-flags.js";
 import { openOwnProject } from "./project-services.js";
 
@@ -55,7 +54,6 @@ const kill: Action = async (invocation) => {
       `the project ${stack} has no running task; to see the tasks that have ended, run "tsctl ps -a"`,
     );
   const ends = ENDING.includes(signal);
-  if (ends && !flags.isSet("--drop-image-volumes")) await refuseReplacement(connection, stack, chosen);
   const failures = new Map<string, string>();
   await mapConcurrently(tasks, TASKS_AT_ONCE, async (task) => {
     try {
@@ -79,10 +77,7 @@ export const KILL_COMMAND: CommandDefinition = {
   configure(command) {
     addServicesFlags(command)
       .option("-s, --signal <signal>", "Signal to send, such as SIGHUP (required)")
-      .option(
-        "--drop-image-volumes",
-        "Go on even if that deletes the tasks' files in an image's VOLUME that has no volume mounted",
-      );
+      .option("--drop-image-volumes", "Has no effect: a replica keeps the files in its image's VOLUMEs");
     markAnswers(command, "--drop-image-volumes");
   },
   helpText: "\nExample:\n  tsctl kill -s SIGHUP web",

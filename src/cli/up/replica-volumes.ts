@@ -3,25 +3,23 @@
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { type Mount, UpdateConfig_UpdateOrder as Order } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { mapConcurrently } from "../../async/map-concurrently.js";
-import { shortReference } from "../../model/images/image-reference.js";
 import { ownerName } from "../../model/sidecars.js";
 import { withDeployedVolumes } from "../../model/stacks/stack-record.js";
 import { lastingMounts } from "../../model/volumes/image-volumes.js";
-import { containerOf, mountsOf } from "../../model/workload.js";
-import type { ServicePlan, StackPlan } from "../../rollout/plan/plan.js";
-import { replacesTasks } from "../../rollout/plan/service-change.js";
+import { mountsOf } from "../../model/workload.js";
+import type { StackPlan } from "../../rollout/plan/plan.js";
 import type { Stack } from "../../rollout/stack.js";
 import type { PathLine } from "../../stacks/project/mount-edits.js";
 import { takesImageVolumes, withEarlierVolumes, withImageVolumes } from "../../stacks/project/replica-volumes.js";
 import { CommandError } from "../failure.js";
 import { visible } from "../render/table.js";
 import { printWarnings } from "../render/warnings.js";
-import { findDeclaredVolumes, type Unknown } from "./declared-volumes.js";
+import { findDeclaredVolumes } from "./declared-volumes.js";
 import { SERVICES_AT_ONCE } from "./find-images.js";
 import type { ProjectFacts } from "./observe.js";
 import type { StageResult } from "./stage.js";
 
-/** Gives the services the volumes that they have had so far, and later those that their new images need. @throws ClientError */
+/** Gives the services the volumes that they have had so far, and later those that new or renewed services need. @throws ClientError */
 export function planReplicaVolumes(given: Stack, project: ProjectFacts): StageResult {
   const { given: invocation, connection, basis, deployed, takeover } = project;
   const { terminal, flags, args } = invocation;
@@ -42,8 +40,7 @@ export function planReplicaVolumes(given: Stack, project: ProjectFacts): StageRe
   const isNews = (text: string): boolean => !told.has(text) && Boolean(told.add(text));
 
   async function afterImages({ services: planned }: StackPlan): Promise<ReadonlyMap<string, ServiceSpec>> {
-    // A task that is not replaced anyway keeps running, with the files that it has.
-    const open = planned.filter((one) => takesImageVolumes(one, given) && (!one.live || replacesTasks(one.changes)));
+    const open = planned.filter((one) => takesImageVolumes(one, facts));
     const asked = open.filter(({ wanted }) => !(flags.dryRun && wanted.build));
     const answers = await mapConcurrently(asked, SERVICES_AT_ONCE, (one) =>
       findDeclaredVolumes(invocation, connection, one),
@@ -53,7 +50,9 @@ export function planReplicaVolumes(given: Stack, project: ProjectFacts): StageRe
     for (const [at, plan] of asked.entries()) {
       const declared = answers[at]!;
       if (typeof declared === "string") {
-        printWarnings(terminal, unknownTexts(plan, declared, flags.dryRun === true).filter(isNews));
+        // Otherwise the replica keeps the anonymous volumes that its node finds.
+        const text = `service ${plan.wanted.name}: no node can read its image, so -V renews only the volumes that the service mounts`;
+        if (plan.live && declared !== "no-engine" && isNews(text)) printWarnings(terminal, [text]);
         continue;
       }
       const { service, added } = withImageVolumes(plan.wanted, declared, facts);
@@ -84,19 +83,4 @@ function addedText(name: string, added: readonly Mount[]): string {
     `  "tmpfs: [${paths}]".`,
   ];
   return lines.map((line) => `${visible(line)}\n`).join("");
-}
-
-function unknownTexts({ wanted }: ServicePlan, why: Unknown, isDryRun: boolean): readonly string[] {
-  const image = shortReference(containerOf(wanted.spec.task)!.image);
-  const fact = `service ${wanted.name}: cannot tell whether the image ${image} declares a VOLUME`;
-  if (why === "no-engine") return [];
-  if (why === "unpulled" && isDryRun)
-    return [
-      `${fact}, because no node has pulled the image yet; this affects only the dry run; a real deployment pulls the image, and keeps the files of such a VOLUME in a named volume`,
-    ];
-  const reason =
-    why === "unasked" ? "the leader runs Docker or your certificate has limited access" : "no node has the image";
-  return [
-    `${fact}, because ${reason}; any files in such a VOLUME would be lost when a task is replaced; if the service stores data, mount a named volume at each path that holds data`,
-  ];
 }

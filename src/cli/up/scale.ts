@@ -1,6 +1,5 @@
 /** Applies `up --scale`, which does what `service scale` does: it changes the number of replicas, and nothing else. */
 import { ownerName } from "../../model/sidecars.js";
-import { mountsOf } from "../../model/workload.js";
 import { nameOf } from "../../rollout/plan/live-stack.js";
 import type { Stack } from "../../rollout/stack.js";
 import { shortList } from "../../stacks/compose/warnings.js";
@@ -24,14 +23,6 @@ export function withScales(stack: Stack, flags: FlagReader): Stack {
       throw error(
         `cannot scale ${name}, because it is a global service or a job; change its deploy section in the Compose file instead`,
       );
-    // The name of such a volume has the slot only if the file asks for several replicas.
-    const ofFirst = mountsOf(service.spec).find(({ source }) => source.startsWith(`${nameOf(service)}.1--`));
-    if (ofFirst && replicas > 1) {
-      const remedy = `each replica gets its own volume only if the Compose file sets the number of replicas; to add the replicas, set "scale: ${replicas}" for service ${name} in the Compose file, and leave out --scale`;
-      throw error(
-        `cannot scale service ${name}, because all replicas would share the volume of the first replica at ${ofFirst.target}; ${remedy}`,
-      );
-    }
     if ((wanted.get(sandboxOf(service)) ?? replicas) !== replicas)
       throw error(
         "services that share a network by network_mode need the same number of replicas; give them the same number, or scale only one of them, which scales the others too",

@@ -38,7 +38,6 @@ import { readSettings } from "../stack/run-deployment.js";
 import { parseWhole } from "../values/amount.js";
 import { checkEditedFiles } from "./edited-files.js";
 import { failedVersionWarnings } from "./failed-versions.js";
-import { watchLeftFiles } from "./left-files.js";
 import { addServicesFlags } from "./project-flags.js";
 import { notDeployedText, openOwnProject, type ProjectService, selectWithRelated } from "./project-services.js";
 import { addStopFlags, checkTasksMayEnd } from "./stop-flags.js";
@@ -138,7 +137,7 @@ async function startServices(invocation: Invocation, verb: Verb): Promise<number
   printWarnings(invocation.terminal, await failedVersionWarnings(project, stopped));
   if (verb === "restart") {
     const replaced = decided.filter(({ spec, live }) => spec && spec.task!.forceUpdate > live!.spec!.task!.forceUpdate);
-    await checkTasksMayEnd(invocation, project, replaced);
+    checkTasksMayEnd(invocation, replaced);
     for (const { live, spec } of replaced) await warnOfUpdate(invocation, connection, live!, spec!, "update");
   }
   const dependencies = project.services.flatMap(({ dependsOn }) => dependsOn);
@@ -165,10 +164,6 @@ export async function rollOut(
   const { now, onInterrupt } = invocation.terminal;
   const display = new StackDisplay(invocation, invocation.flags.quiet === true);
   const did = (change: object) => display.did({ ...(change as AppliedChange), action: `${verb}ed` });
-  const leftFiles = await watchLeftFiles(
-    connection,
-    plan.services.map(({ spec, before }) => spec && before),
-  );
   const rollout = new StackRollout(connection, plan, { ...display.reports(), did, now });
   const interrupt = new AbortController();
   const restore = onInterrupt(() => interrupt.abort());
@@ -184,7 +179,6 @@ export async function rollOut(
   };
   try {
     await poll({ now, signal: interrupt.signal }, round, () => dueMs);
-    for (const line of await leftFiles()) display.warn(line);
     if (display.changes.length === 0) display.conclude(`nothing to ${verb}`);
     return ExitCode.success;
   } catch (error) {

@@ -9,8 +9,7 @@ import type { Invocation } from "../invocation.js";
 import { printWarnings } from "../render/warnings.js";
 import { markAnswers } from "../short-help.js";
 import { parseWhole } from "../values/amount.js";
-import { refuseReplacement } from "./image-volumes.js";
-import type { OpenProject, ProjectService } from "./project-services.js";
+import type { ProjectService } from "./project-services.js";
 
 export function addStopFlags(command: Command): Command {
   command
@@ -18,23 +17,16 @@ export function addStopFlags(command: Command): Command {
       "-t, --stop-timeout <seconds>",
       "Refuse to go on if a service's stop_grace_period is shorter than this; the flag does not change that period",
     )
-    .option(
-      "--drop-image-volumes",
-      "Go on even if that deletes the tasks' files in an image's VOLUME that has no volume mounted",
-    );
+    .option("--drop-image-volumes", "Has no effect: a replica keeps the files in its image's VOLUMEs");
   return markAnswers(command, "--drop-image-volumes");
 }
 
 /**
  * A task keeps the grace period that it was started with. To kill it earlier than asked might lose data.
  * @param ending the deployed services whose tasks are to end
- * @throws ClientError
+ * @throws CommandError
  */
-export async function checkTasksMayEnd(
-  { terminal, flags: values }: Invocation,
-  { stack, connection }: OpenProject,
-  ending: readonly ProjectService[],
-): Promise<void> {
+export function checkTasksMayEnd({ terminal, flags: values }: Invocation, ending: readonly ProjectService[]): void {
   const flags = new FlagReader(values);
   const seconds = flags.value("--stop-timeout", (text) => parseWhole(text, "-t"));
   const having = (sign: number) =>
@@ -51,5 +43,4 @@ export async function checkTasksMayEnd(
     printWarnings(terminal, [
       `the timeout of ${seconds} s has no effect, so stopping may take longer; tsctl waits up to the stop_grace_period of ${shortList(longer)}; to shorten the wait, ${remedy}`,
     ]);
-  if (!flags.isSet("--drop-image-volumes")) await refuseReplacement(connection, stack, ending);
 }

@@ -22,7 +22,6 @@ import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, ExitCode } from "../failure.js";
 import type { Action, Invocation } from "../invocation.js";
 import { StackDisplay } from "../stack/display.js";
-import { watchLeftFiles } from "./left-files.js";
 import { addServicesFlags } from "./project-flags.js";
 import { type OpenProject, openOwnProject, type ProjectService, selectWithRelated } from "./project-services.js";
 import { addStopFlags, checkTasksMayEnd } from "./stop-flags.js";
@@ -39,17 +38,12 @@ const stop: Action = async (invocation) => {
     return view !== undefined && (needsStop(view) || view.tasks.some(mayRun));
   };
   const open = chosen.filter(isUp);
-  await checkTasksMayEnd(invocation, project, open);
-  const leftFiles = await watchLeftFiles(
-    connection,
-    open.map(({ live }) => live),
-  );
+  checkTasksMayEnd(invocation, open);
   const display = new StackDisplay(invocation, invocation.flags.quiet === true);
   const interrupt = new AbortController();
   const restore = invocation.terminal.onInterrupt(() => interrupt.abort());
   try {
     await stopInOrder(invocation, project, open, display, interrupt.signal);
-    for (const line of await leftFiles()) display.warn(line);
     const left = named.length > 0 ? [] : services.filter((one) => !chosen.includes(one) && isUp(one));
     if (left.length > 0)
       display.warn(

@@ -1,6 +1,9 @@
 /** Finds services that keep files in anonymous volumes, which the next update or restart discards. This module is pure. */
+
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { isDockerNode } from "../../model/labels/node-labels.js";
 import { isJob } from "../../model/service-spec.js";
+import { keepsPath } from "../../model/volumes/replica-volumes.js";
 import { anonymousData, anonymousText } from "../../model/volumes/unpinned-data.js";
 import { PER_NODE, VOLUME_SCOPE_LABEL } from "../../model/volumes/volume-use.js";
 import type { ServiceCase } from "../facts.js";
@@ -11,7 +14,9 @@ import { readable, serviceSubject, shownTaskName, tsctl } from "../wording.js";
 export function anonymousProblem({ snapshot, service }: ServiceCase): Problem | undefined {
   if (isJob(service.spec)) return undefined;
   for (const task of snapshot.tasksByService.get(service.id) ?? []) {
-    const targets = anonymousData(task, snapshot.nodes.get(task.nodeId), service);
+    const isKept = (path: string): boolean =>
+      keepsPath(task, path) && ![...snapshot.nodes.values()].some(({ description }) => isDockerNode(description));
+    const targets = anonymousData(task, snapshot.nodes.get(task.nodeId), service).filter((path) => !isKept(path));
     if (targets.length === 0 || task.status?.state !== TaskState.RUNNING) continue;
     const fact = readable(snapshot, `task ${shownTaskName(snapshot, task)} has files in ${anonymousText(targets)}`);
     const remedy = `copy the files out, then mount a named volume there; if they are only a cache, give the mount the label ${VOLUME_SCOPE_LABEL}=${PER_NODE}`;

@@ -1,8 +1,10 @@
 /** Finds replicas that have started without the files of their earlier tasks, which a node still keeps. It is pure. */
+
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { timestampMs } from "../../api/time.js";
 import { formatBytes } from "../../model/text/format.js";
 import { hasChosenMount, KEPT_MS, largestAndLast } from "../../model/volumes/image-volumes.js";
+import { keepsPath, ownVolumesOf } from "../../model/volumes/replica-volumes.js";
 import { PER_NODE, VOLUME_SCOPE_LABEL } from "../../model/volumes/volume-use.js";
 import { serviceName } from "../../operations/objects.js";
 import { mountToBringBack } from "../../operations/volumes/bring-back.js";
@@ -21,7 +23,9 @@ export function keptVolumeProblem({ snapshot, service, nowMs }: ServiceCase): Pr
   const isMissed = (copy: KeptCopy): boolean => {
     const task = taskOf(copy);
     if (!task || task.id === copy.taskId || nowMs - timestampMs(task.meta?.createdAt) > KEPT_MS) return false;
-    return !hasChosenMount(service.spec, copy.target);
+    const isInSlot = snapshot.tasksByService.get(service.id)?.some(({ id }) => id === copy.taskId);
+    const passes = isInSlot && keepsPath(task, copy.target) && ["", copy.nodeId].includes(task.nodeId);
+    return !passes && ownVolumesOf(task)[copy.target] !== copy.name && !hasChosenMount(service.spec, copy.target);
   };
   const groups = largestAndLast(all.filter(isMissed));
   if (groups.length === 0) return undefined;
@@ -46,7 +50,7 @@ export function keptVolumeProblem({ snapshot, service, nowMs }: ServiceCase): Pr
     severity: "warning",
     summary: `a new task has started without the files that earlier tasks kept in ${targets.join(", ")}`,
     cause: [
-      "a VOLUME of its image is empty in each new task",
+      "the new task has not got the anonymous volumes of the earlier ones",
       ...texts,
       ...more,
       `kept volumes are deleted after a week, and the suggested command brings ${which} back for good`,

@@ -1,9 +1,11 @@
 /** Pure functions that select the tasks that need not be kept any longer. */
+
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { hasFinished } from "../../model/stacks/runs-once.js";
+import { keepsVolumes } from "../../model/volumes/replica-volumes.js";
 import { isOver, isWanted, stateOf } from "../task-rules/task-life.js";
-import { volumeDonor } from "../task-rules/task-succession.js";
+import { lastStartedTask, volumeDonor } from "../task-rules/task-succession.js";
 import { restartRules, restarts } from "./restart.js";
 import { newestTask, type Slot } from "./slot.js";
 import { hasFailedIn, isMadeBy, isOnTrialIn } from "./task-marks.js";
@@ -36,7 +38,7 @@ function surplusHistory(slot: Slot, historyLimit: number, update: string | undef
   const attempts = maxAttempts > 0 ? restarts(slot, newest).slice(-maxAttempts) : [];
   const counted = new Set(attempts.map(({ ended }) => ended));
   // Its container is all that holds the anonymous volumes until the next task has started.
-  const donor = volumeDonor(slot.tasks);
+  const donor = keepsVolumes(newest) ? lastStartedTask(slot.tasks) : volumeDonor(slot.tasks);
   // It keeps a rollback from running its version again, however often the next one fails.
   const finished = slot.tasks.findLast((task) => task !== newest && hasFinished(task));
   return slot.tasks

@@ -19,7 +19,7 @@ import type { VolumeBinding } from "../scheduler/volume-binding.js";
 /** What a service's volumes and its label tswarm.at-most-one mean for the orchestrator. */
 export interface SlotVolumes {
   isExclusive(slot: number): boolean;
-  /** Whether the tasks are database servers. Unlike exclusive ones, they are replaced while their node is down. */
+  /** Whether the tasks are database servers, or pass files on. Unlike exclusive ones, they are replaced while their node is down. */
   readonly hasServer?: boolean;
   /** Whether the slots have identities, so that scaling down removes the highest numbers and scaling up brings the same ones back. */
   readonly isOrdered: boolean;

@@ -7,6 +7,7 @@ import type { Node, Service } from "../../api/generated/docker/swarmkit/v1/objec
 import { TaskState, UpdateConfig_UpdateOrder as UpdateOrder } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Clock } from "../../async/clock.js";
 import { hasBudget } from "../../model/budgets/budget-labels.js";
+import { OWN_VOLUMES_LABEL } from "../../model/labels/task-label.js";
 import { acceptsTasks } from "../../model/nodes/node-state.js";
 import { anonymousData } from "../../model/volumes/unpinned-data.js";
 import type { StoreEvent } from "../../store/change.js";
@@ -190,7 +191,11 @@ export class Rebalancer implements Reconciler {
     }
     const steady = rebalanceStatus(service, tasks, sinceMs, this.#clock.now()).movable;
     const movable = this.#store.view((read) =>
-      steady.filter((task) => anonymousData(task, read.get("node", task.nodeId), service).length === 0),
+      steady.filter(
+        (task) =>
+          task.annotations?.labels[OWN_VOLUMES_LABEL] === undefined &&
+          anonymousData(task, read.get("node", task.nodeId), service).length === 0,
+      ),
     );
     const sample = { ...plannedTask(service), networks: movable[0]?.networks ?? [] };
     const rules = rulesOf(sample);

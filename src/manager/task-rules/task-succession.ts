@@ -46,12 +46,17 @@ export function isStaying(task: Task): boolean {
 
 /** Finds the task whose anonymous volumes the slot's next task gets: the last one that has started, if it passes them on. */
 export function volumeDonor(slot: readonly Task[]): Task | undefined {
+  const last = lastStartedTask(slot);
+  return last?.annotations?.labels[PASSES_VOLUMES] === undefined ? undefined : last;
+}
+
+export function lastStartedTask(slot: readonly Task[]): Task | undefined {
   let last: Task | undefined;
   for (const task of slot) {
     if (task.status?.runtimeStatus && (!last || compareTimes(task.meta?.createdAt, last.meta?.createdAt) >= 0))
       last = task;
   }
-  return last?.annotations?.labels[PASSES_VOLUMES] === undefined ? undefined : last;
+  return last;
 }
 
 export function isRebalanced(task: Task): boolean {

@@ -28,6 +28,13 @@ export const EXCLUSIVE_LABEL = "tswarm.exclusive";
 export const OWN_COPY_LABEL = "tswarm.own-copy";
 /** The label of a task that takes over the anonymous volumes of an earlier task on its node; its value is that task's id. */
 export const VOLUMES_FROM_LABEL = "tswarm.volumes-from";
+/**
+ * The label of a task whose anonymous volumes belong to its replica; see replica-volumes.ts. Its value is the id of the
+ * replica's last task, or empty unless that ran on the same node.
+ */
+export const KEEPS_VOLUMES_LABEL = "tswarm.keeps-volumes";
+/** The label of a task with pinned volumes that its specification lacks. It has their names by their targets, as JSON. */
+export const OWN_VOLUMES_LABEL = "tswarm.own-volumes";
 /** The label of a task that was given an address which another task of its slot held. */
 export const SHARES_ADDRESS_LABEL = "tswarm.shares-address";
 /**
@@ -58,7 +65,7 @@ export const TOOLBOX_OF_LABEL = "tswarm.toolbox-of";
 /** A label of a task that was created from an earlier version of its service, as during a paused update. */
 export const OUTDATED_LABEL = "tswarm.outdated-files";
 
-export function isOneOff({ annotations }: Task): boolean {
+export function isOneOff({ annotations }: Partial<Pick<Task, "annotations">>): boolean {
   return annotations?.labels[ONE_OFF_LABEL] !== undefined;
 }
 

@@ -21,6 +21,8 @@ interface Database {
   readonly directories: readonly string[];
   /** Matches the variables with which the official image sets up a database, and so do those built from it. */
   readonly setUp?: RegExp;
+  /** Matches the settings without which the server is only a cache. */
+  readonly lasts?: RegExp;
 }
 
 const DATABASES: readonly Database[] = [
@@ -50,6 +52,7 @@ const DATABASES: readonly Database[] = [
     images: /^(redis|redis-stack(-server)?|valkey|keydb)$/,
     commands: /^(redis|valkey|keydb)-server$/,
     directories: ["/data", "/var/lib/redis", "/bitnami/redis/data", "/bitnami/valkey/data"],
+    lasts: /(--appendonly[ =]+|_AOF_ENABLED=)["']?yes\b/i,
   },
   { name: "etcd", images: /^etcd$/, commands: /^etcd$/, directories: ["/var/lib/etcd", "/bitnami/etcd/data"] },
   {
@@ -73,8 +76,36 @@ const TOOL = /back(up|rest)|dump|restore|restic|borg|kopia|duplica|barman|wal-?[
 
 /** Returns the name of the database whose server a program is, if that keeps its data in the mount at a target. */
 export function databaseAt(program: Program, target: string): string | undefined {
+  return serversOf(program).find(({ database, isNamed }) =>
+    isNamed
+      ? coversData(target, [...database.directories, ...namedDirectories(program)])
+      : isDataPath(target, database),
+  )?.database.name;
+}
+
+/** Whether only its variables suggest that a program is a database. An application often has those too. */
+export function resemblesDatabase(program: Program): boolean {
+  return serversOf(program).some(({ isNamed }) => !isNamed);
+}
+
+/** Returns where a server keeps data that must last. Redis and its kin count as caches unless they log each write. */
+export function dataDirectoryOf(program: Program): string | undefined {
+  const { database } = serversOf(program).find(({ isNamed }) => isNamed) ?? {};
+  if (!database || database.lasts?.test([...program.words, ...program.env].join(" ")) === false) return undefined;
+  const vendor = /bitnami/.test(program.image) ? `/bitnami/${shortName(program.image)}/` : "/";
+  const usual = database.directories.find((directory) => directory.startsWith(vendor)) ?? database.directories[0]!;
+  return cleanPath(namedDirectories(program).at(-1) ?? usual);
+}
+
+/** Whether the images of a database come with this directory. */
+export function isUsualDirectory(path: string): boolean {
+  return DATABASES.some(({ directories }) => directories.includes(path));
+}
+
+/** Lists the databases whose server a program may be. Without `isNamed`, only its variables suggest so. */
+function serversOf(program: Program): readonly { readonly database: Database; readonly isNamed: boolean }[] {
   const { words, env } = program;
-  if (words.some((word) => /(^| )--sentinel\b/.test(word))) return undefined;
+  if (words.some((word) => /(^| )--sentinel\b/.test(word))) return [];
   const commands = commandsOf(words);
   const image = shortName(program.image);
   const runs = (database: Database): boolean => {
@@ -82,17 +113,17 @@ export function databaseAt(program: Program, target: string): string | undefined
     if (!keepsOwnCommand(words)) return false;
     return database.images.test(image) || (!TOOL.test(image) && env.some((text) => database.setUp?.test(text)));
   };
-  const named = [
+  return DATABASES.filter(runs).map((database) => ({
+    database,
+    isNamed: database.images.test(image) || commands.length > 0,
+  }));
+}
+
+function namedDirectories({ words, env }: Program): readonly string[] {
+  return [
     ...env.flatMap((text) => DATA_VARIABLE.exec(text)?.[1] ?? []),
     ...[...words.join(" ").matchAll(DATA_FLAG)].map(([, path]) => path!),
   ];
-  return DATABASES.find((database) => {
-    const isNamed = database.images.test(image) || commands.length > 0;
-    return (
-      runs(database) &&
-      (isNamed ? coversData(target, [...database.directories, ...named]) : isDataPath(target, database))
-    );
-  })?.name;
 }
 
 /** Whether an unknown image or script has a mount where only a database keeps its data, and so may start a server. */

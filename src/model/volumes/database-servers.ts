@@ -1,6 +1,8 @@
 /** Decides which tasks must not write one copy of a volume at the same time. The module is pure. */
+
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { ownVolumesOf } from "./replica-volumes.js";
 import { replicates, type ServerMount, serverMounts } from "./server-mounts.js";
 import { cleanPath, directoryOf, overlaps } from "./volume-directories.js";
 import { unpinnedUse, type VolumeUse, type VolumeUser, volumeUses } from "./volume-use.js";
@@ -10,7 +12,8 @@ export interface ServerVolume extends VolumeUse, ServerMount {}
 
 /** @param service the user's service, whose labels may have changed since a task was created */
 export function serverVolumes(user: VolumeUser, service?: Service): readonly ServerVolume[] {
-  return serverMounts(user.spec, service?.spec?.annotations ?? user.serviceAnnotations).flatMap((server) => {
+  const annotations = service?.spec?.annotations ?? user.serviceAnnotations;
+  return serverMounts(user.spec, annotations, ownVolumesOf(user)).flatMap((server) => {
     const use =
       volumeUses(user).find(({ target }) => target === server.mount.target) ?? unpinnedUse(user, server.mount);
     return use ? { ...use, ...server } : [];

@@ -1,6 +1,6 @@
 /** Reads which mounts of a service hold the data of a server, which no second one may write. The module is pure. */
 import type { ServiceSpec, TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { type Annotations, type Mount, Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { type Annotations, Mount, Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { hasBudget } from "../budgets/budget-labels.js";
 import { normalizedName, parseImage } from "../images/image-reference.js";
@@ -21,8 +21,23 @@ export interface ServerMount {
 const NONE: readonly ServerMount[] = [];
 const recognized = new WeakMap<TaskSpec, readonly ServerMount[]>();
 
-/** Lists the mounts with a server's data. It is cheap enough to ask for every task. */
-export function serverMounts(spec: TaskSpec | undefined, service: Annotations | undefined): readonly ServerMount[] {
+/**
+ * Lists the mounts with a server's data. It is cheap enough to ask for every task.
+ * @param own the volumes that a replica has beyond its specification, by their targets
+ */
+export function serverMounts(
+  spec: TaskSpec | undefined,
+  service: Annotations | undefined,
+  own: Readonly<Record<string, string>> = {},
+): readonly ServerMount[] {
+  const named = namedServerMounts(spec, service);
+  const added = Object.entries(own).filter(([path]) => !named.some(({ mount }) => mount.target === path));
+  if (!spec || added.length === 0 || service?.labels[AT_MOST_ONE_LABEL] === "false") return named;
+  const mounts = added.map(([target, source]) => Mount.fromPartial({ type: MountType.VOLUME, source, target }));
+  return [...named, ...recognize(programOf(spec), mounts)];
+}
+
+function namedServerMounts(spec: TaskSpec | undefined, service: Annotations | undefined): readonly ServerMount[] {
   const setting = service?.labels[AT_MOST_ONE_LABEL];
   const { mounts } = readWorkload(spec).settings;
   if (!spec || mounts.length === 0 || setting === "false") return NONE;
@@ -52,7 +67,7 @@ function recognize(program: Program, mounts: readonly Mount[]): readonly ServerM
   });
 }
 
-function programOf(task: TaskSpec): Program {
+export function programOf(task: TaskSpec): Program {
   const workload = readWorkload(task);
   const { env } = workload.settings;
   if (workload.kind === "other") return { image: "", words: [], env };

@@ -5,19 +5,20 @@ import type { ServiceSpec, TaskSpec } from "../../api/generated/docker/swarmkit/
 import { type Annotations, type Mount, Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { type Label, oneOf, serviceLabel } from "../labels/label.js";
 import { IMAGE_VOLUME_DRIVER } from "../labels/spec-labels.js";
+import { OWN_VOLUMES_LABEL } from "../labels/task-label.js";
 import { hasComposeMeaning } from "../stacks/compose-meaning.js";
 import { TemplateError } from "../template/syntax.js";
 import { SAMPLE_NODE, sampleTask, type TemplateNode, templateContextOf } from "../template/task-template.js";
 import { Template } from "../template/template.js";
 import { readWorkload } from "../workload.js";
+import { keepsVolumes, ownVolumesOf, replicaOf } from "./replica-volumes.js";
 import { AT_MOST_ONE_LABEL, replicates, serverMounts } from "./server-mounts.js";
-import { directoryVolumeName, hostPathOf, isPinnedDirectory, PIN_LABEL } from "./volume-directories.js";
+import { cleanPath, directoryVolumeName, hostPathOf, isPinnedDirectory, PIN_LABEL } from "./volume-directories.js";
+import { PER_NODE, VOLUME_SCOPE_LABEL } from "./volume-scope.js";
 
-export const VOLUME_SCOPE_LABEL = "tswarm.volume.scope";
-export const PER_NODE = "per-node";
 /** The default value of {@link VOLUME_SCOPE_LABEL}. */
 export const PINNED = "pinned";
-export { AT_MOST_ONE_LABEL };
+export { AT_MOST_ONE_LABEL, PER_NODE, VOLUME_SCOPE_LABEL };
 
 export const VOLUME_LABELS: readonly Label[] = [
   serviceLabel(
@@ -68,14 +69,28 @@ export function volumeKind({ driver, options, labels }: VolumeDefinition): Volum
 }
 
 /** What the names of a task's volumes depend on. */
-export type VolumeUser = Pick<Task, "spec" | "serviceId" | "serviceAnnotations" | "slot">;
+export type VolumeUser = Pick<Task, "spec" | "serviceId" | "serviceAnnotations" | "slot"> &
+  Partial<Pick<Task, "annotations">>;
 
 const NO_USES: readonly VolumeUse[] = [];
 
 /** Returns the named volumes of a task. Those whose names depend on the node or on the task's id are left out, because no other task finds them. */
 export function volumeUses(user: VolumeUser): readonly VolumeUse[] {
   const mounts = namedMounts(user);
-  return mounts.length === 0 ? NO_USES : mounts.map((mount) => mount(user.slot));
+  const uses = mounts.length === 0 ? NO_USES : mounts.map((mount) => mount(user.slot));
+  return user.annotations?.labels[OWN_VOLUMES_LABEL] === undefined ? uses : withOwnUses(uses, user);
+}
+
+function withOwnUses(uses: readonly VolumeUse[], user: VolumeUser): readonly VolumeUse[] {
+  const own = ownVolumesOf(user);
+  const plain = { driver: "", options: {}, labels: {}, kind: "local", isWritable: true } as const;
+  return [
+    ...uses.filter(({ target }) => !Object.hasOwn(own, cleanPath(target))),
+    ...Object.entries(own).map(([target, name]) => {
+      const replaced = uses.find((use) => cleanPath(use.target) === target);
+      return { ...plain, target, ...replaced, name, isPerSlot: true };
+    }),
+  ];
 }
 
 export function usesVolume(user: VolumeUser, name: string): boolean {
@@ -94,6 +109,11 @@ export function unpinnedUse(user: VolumeUser, mount: Mount): VolumeUse | undefin
 /** Returns whether a specification mounts a named volume, or its service pins a directory. It is cheap enough to ask for every task. */
 export function namesVolumes(spec: TaskSpec | undefined, service: Annotations | undefined): boolean {
   return service?.labels[PIN_LABEL] !== undefined || readWorkload(spec).settings.mounts.some(isNamedVolume);
+}
+
+/** Whether a service names volumes, or its replicas may have some of their own, which only the leader knows. */
+export function mayHaveVolumes(spec: ServiceSpec | undefined): boolean {
+  return namesVolumes(spec?.task, spec?.annotations) || keepsVolumes(replicaOf(spec));
 }
 
 /** Returns a service's slot as a user of volumes. */
@@ -132,6 +152,12 @@ export function tasksAtOnce(service: ServiceSpec | undefined): number | undefine
   if (mode?.$case !== "replicatedJob") return undefined;
   const { maxConcurrent, totalCompletions } = mode.value;
   return Math.min(totalCompletions, maxConcurrent || totalCompletions);
+}
+
+/** Whether a service asks for several nodes, as the key `deploy` of a Compose file does. */
+export function isSpread(spec: ServiceSpec): boolean {
+  const { preferences = [], maxReplicas = 0 } = spec.task?.placement ?? {};
+  return (tasksAtOnce(spec) ?? Infinity) > 1 || preferences.length > 0 || maxReplicas > 0;
 }
 
 /** Returns the value of {@link AT_MOST_ONE_LABEL}; undefined without the label. */

@@ -9,6 +9,7 @@ import {
   type PlannedPins,
   VolumePinsService,
 } from "../../api/generated/tswarm/v1/volume_pins.js";
+import { keepsPath, replicaOf } from "../../model/volumes/replica-volumes.js";
 import { serverMounts } from "../../model/volumes/server-mounts.js";
 import { PIN_LABEL } from "../../model/volumes/volume-directories.js";
 import { AT_MOST_ONE_LABEL, VOLUME_SCOPE_LABEL } from "../../model/volumes/volume-use.js";
@@ -110,7 +111,8 @@ async function imageWarnings({ current, spec }: ServiceChange, options: CheckOpt
   // An engine gives each of these paths a volume of its own, unless a mount has exactly that path.
   const uncovered = (await options.declaredVolumes(image))
     .map(plainPath)
-    .filter((path) => !targets.includes(path) && (!isSameImage || dropped.includes(path)));
+    .filter((path) => !targets.includes(path) && (!isSameImage || dropped.includes(path)))
+    .filter((path) => !keepsPath(replicaOf(spec), path));
   return uncovered.map((path) => {
     const above = targets.find((target) => path.startsWith(`${target}/`));
     const why = above === undefined ? "no mount covers" : `the mount at ${above} does not cover`;

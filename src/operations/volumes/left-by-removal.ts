@@ -1,7 +1,7 @@
 /** Finds the volumes with files that no service names once some services are removed. */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { namesVolumes, slotUser, tasksAtOnce, type VolumeUse, volumeUses } from "../../model/volumes/volume-use.js";
+import { mayHaveVolumes, slotUser, tasksAtOnce, type VolumeUse, volumeUses } from "../../model/volumes/volume-use.js";
 import type { Connection } from "../connection.js";
 import { unlessFailed } from "../failure.js";
 import { listNodes } from "../objects.js";
@@ -54,7 +54,7 @@ export async function removalNotes(
   removed: readonly Service[],
   written: readonly (ServiceSpec | undefined)[] = [],
 ): Promise<readonly string[]> {
-  if (!removed.some(({ spec }) => namesVolumes(spec?.task, spec?.annotations))) return [];
+  if (!removed.some(({ spec }) => mayHaveVolumes(spec))) return [];
   const kept = new Set(written.flatMap(replicaVolumes).map(({ name }) => name));
   const facts = await observeVolumes(connection);
   return (facts ? leftByRemoval(removed, facts) : []).filter(({ name }) => !kept.has(name)).map(stayingText);

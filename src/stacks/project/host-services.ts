@@ -2,6 +2,7 @@
  * Keeps a service on one node if it depends on which host it runs on: it has the host's network, or calls the host by
  * `host-gateway`. Only the service's constraint records that node. The module is pure.
  */
+
 import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import {
   NodeSpec_Availability as Availability,
@@ -14,12 +15,13 @@ import { nodeName } from "../../model/nodes/node-name.js";
 import { hasSchedule } from "../../model/schedules/labels.js";
 import { isJob, serviceNetworks } from "../../model/service-spec.js";
 import { ownerName } from "../../model/sidecars.js";
+import { isSpread } from "../../model/volumes/volume-use.js";
 import { readWorkload } from "../../model/workload.js";
 import { nameOf } from "../../rollout/plan/live-stack.js";
 import type { Stack, StackService } from "../../rollout/stack.js";
 import { pinnedVolumes } from "../takeover/plan.js";
 import { onNode } from "../takeover/services.js";
-import { bestNode, fits, isSpread, type OneNodeFacts, takesTasks } from "./one-node.js";
+import { bestNode, fits, type OneNodeFacts, takesTasks } from "./one-node.js";
 
 export interface HostFacts extends OneNodeFacts {
   /** The tasks that should run. */

@@ -15,7 +15,7 @@ import { acceptsTasks } from "../../model/nodes/node-state.js";
 import { serviceNetworks } from "../../model/service-spec.js";
 import { hasComposeMeaning } from "../../model/stacks/compose-meaning.js";
 import { cleanPath } from "../../model/volumes/volume-directories.js";
-import { tasksAtOnce } from "../../model/volumes/volume-use.js";
+import { isSpread } from "../../model/volumes/volume-use.js";
 import { mountsOf } from "../../model/workload.js";
 import { allowedNodes } from "../../operations/volumes/left-data-warnings.js";
 import { lackOfNodes } from "../../rollout/checks/node-obstacles.js";
@@ -127,12 +127,6 @@ export function planOneNode(stack: Stack, watcher: NodeWatcher, facts: OneNodeFa
       loose.length === 0 && { line: `${stack.name} runs on node ${nodeName(node)}: ${reason}${except}` }),
     ...(loose.length > 0 && { warning: `${reason}, and ${shortList(loose)} may run on another node; ${remedy}` }),
   };
-}
-
-/** Whether the `deploy` keys ask for several nodes. */
-export function isSpread(spec: ServiceSpec): boolean {
-  const { preferences = [], maxReplicas = 0 } = spec.task?.placement ?? {};
-  return (tasksAtOnce(spec) ?? Infinity) > 1 || preferences.length > 0 || maxReplicas > 0;
 }
 
 export function fits(spec: ServiceSpec, node: Node, { copies }: OneNodeFacts): boolean {

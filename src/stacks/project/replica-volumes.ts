@@ -15,6 +15,7 @@ import {
   RENEWAL,
 } from "../../model/volumes/image-volumes.js";
 import { cleanPath } from "../../model/volumes/volume-directories.js";
+import { isSpread } from "../../model/volumes/volume-use.js";
 import { containerOf, mountsOf } from "../../model/workload.js";
 import { nameOf } from "../../rollout/plan/live-stack.js";
 import type { ServicePlan } from "../../rollout/plan/plan.js";
@@ -22,7 +23,6 @@ import type { Stack, StackService } from "../../rollout/stack.js";
 import { withContainer } from "../compose/meaning/changes.js";
 import { replicaVolume } from "./anonymous-volumes.js";
 import { isPerNode } from "./mount-edits.js";
-import { isSpread } from "./one-node.js";
 
 export interface ReplicaFacts {
   readonly stack: Stack;
@@ -46,12 +46,15 @@ export function withEarlierVolumes(service: StackService, facts: ReplicaFacts): 
   return withContainer(service, { mounts: [...ofFile, ...ofImage] });
 }
 
-/** Whether a service gets volumes for the VOLUMEs of its image. The files of a job are meant to end with it. */
-export function takesImageVolumes({ wanted, live }: ServicePlan, { services }: Stack): boolean {
-  const owner = services.find((one) => nameOf(one) === ownerName(wanted.spec.task));
-  const isScaled = !wanted.hasReplicas && live?.spec !== undefined && isSpread(live.spec);
-  if (!containerOf(wanted.spec.task) || isJob(wanted.spec) || isScaled) return false;
-  return ![wanted, owner ?? wanted].some((one) => isSpread(one.spec) || isPerNode(one));
+/**
+ * Whether a service gets named volumes for the VOLUMEs of its image. They would hide the files of a running replica, which
+ * keeps its anonymous volumes instead. The files of a job are meant to end with it.
+ */
+export function takesImageVolumes({ wanted, live }: ServicePlan, { stack, renewed }: ReplicaFacts): boolean {
+  const owner = stack.services.find((one) => nameOf(one) === ownerName(wanted.spec.task));
+  const both = [wanted, owner ?? wanted];
+  if (!containerOf(wanted.spec.task) || isJob(wanted.spec) || both.some(isPerNode)) return false;
+  return renewed.includes(wanted.name) || (!live && !both.some(({ spec }) => isSpread(spec)));
 }
 
 /**

@@ -54,6 +54,7 @@ import { killStrays } from "./container-strays.js";
 import { type ContainerTask, runsOnce } from "./container-task.js";
 import { ToolboxProcesses } from "./container-toolbox.js";
 import { type EngineStats, usageOf } from "./container-usage.js";
+import { copyDatabase, missesFiles } from "./replica-volumes.js";
 import { killEarlierCommands, listedCommand } from "./running-commands.js";
 import { type ExitSource, HOST_RESTARTED, unreportedExit } from "./unreported-exit.js";
 
@@ -144,8 +145,10 @@ export class ContainerController implements TaskController {
         (await forTask(this.#task.label, this.#deps.volumes.rivalOf(servedVolumes(this.#task.task)))) ??
         (await this.#deps.volumes.projects?.twinOf(this.#task.task));
       if (rival) this.#fail(rival, false, { reason: "rival-container" });
+      if (await missesFiles(this.#deps, this.#task.task, this.#id!)) return this.#lost();
       // The files are lost if the host was restarted since the container was created.
       if (!this.#files.areThere()) await this.#creation.makeFiles();
+      await copyDatabase(this.#deps, this.#task.task, this.#id!);
       await this.#project?.deliver(found?.Image);
       const id = this.#id!;
       if (this.#task.network === "sandbox") {

@@ -6,6 +6,7 @@ import { isOneOff, toolboxTargetId, VOLUMES_FROM_LABEL } from "../../../model/la
 import { lanNetworksOf } from "../../../model/network/lan-networks.js";
 import { ownerName } from "../../../model/sidecars.js";
 import type { OnProgress } from "../../../model/status/task-report.js";
+import { ownVolumesOf, withVolumes } from "../../../model/volumes/replica-volumes.js";
 import type { Semaphore } from "../../concurrency.js";
 import { anonymousVolumesOf, type EngineAnonymousVolume, inheritedLabel } from "../../engine/anonymous-volumes.js";
 import type { ContainerFiles } from "../../engine/container-files.js";
@@ -35,6 +36,7 @@ import { withImageNames } from "./image-names.js";
 import type { LogLimits } from "./log-limit.js";
 import type { RecentImages } from "./recent-images.js";
 import { earlierBuilds } from "./recorded-images.js";
+import { databaseMounts, passedVolumes } from "./replica-volumes.js";
 import { type NodeSockets, withSocket } from "./socket-mounts.js";
 
 export interface CreationDependencies {
@@ -133,7 +135,8 @@ export class ContainerCreation {
     const spec = withImageNames(this.#task.spec, imageNames);
     const healthcheck = await guardedCheck(this.#deps.client, this.#task.spec, spec.image);
     const init = isOneOff(this.#task.task) ? await needsInit(this.#deps.client, spec) : spec.init;
-    return this.#deps.creations.run(() => this.#create({ ...spec, healthcheck, init }));
+    const mounts = withVolumes(spec.mounts, ownVolumesOf(this.#task.task));
+    return this.#deps.creations.run(() => this.#create({ ...spec, mounts, healthcheck, init }));
   }
 
   async #create(spec: ContainerSpec): Promise<CreatedContainer> {
@@ -162,16 +165,19 @@ export class ContainerCreation {
     const labelled = engine && hasSelinux(engine) ? labelledMounts(files, spec.mounts, mounts, shared) : undefined;
     if (labelled?.problem !== undefined) this.#fail(labelled.problem);
     const limited = (await this.#deps.logLimits?.limited(task, spec.image)) ?? task;
-    const inherited = inheritable(await this.#earlierVolumes(), spec.mounts).filter(
+    const inherited = inheritable(await this.#earlierVolumes(spec.image), spec.mounts).filter(
       ({ target }) => !files.some(({ Target }) => Target === target),
     );
+    const all = withInherited(labelled?.mounts ?? mounts, inherited);
+    const taken = [...[...spec.mounts, ...all].map(({ target }) => target), ...files.map(({ Target }) => Target)];
+    const ofDatabase = await databaseMounts(this.#deps.client, task, spec, taken);
     const target = await this.#target();
     const config = containerConfig({
       ...this.#task,
       task: limited,
       hasUserNamespace,
       labels: { ...this.#task.labels, ...inheritedLabel(inherited) },
-      spec: { ...spec, mounts: withInherited(labelled?.mounts ?? mounts, inherited) },
+      spec: { ...spec, mounts: [...all, ...ofDatabase] },
       ...(labelled ? { files: [], binds: labelled.binds } : { files }),
       ...(target && { targetId: target.containerId, files: target.files }),
     });
@@ -188,9 +194,9 @@ export class ContainerCreation {
   }
 
   /** Lists the anonymous volumes of the task whose data this one continues with. */
-  async #earlierVolumes(): Promise<readonly EngineAnonymousVolume[]> {
+  async #earlierVolumes(image: string): Promise<readonly EngineAnonymousVolume[]> {
     const taskId = this.#task.task.annotations?.labels[VOLUMES_FROM_LABEL];
-    if (taskId === undefined) return [];
+    if (taskId === undefined) return passedVolumes(this.#deps, this.#task.task, image);
     const [id] = await this.#deps.containers.of(taskId);
     const found = id === undefined ? [] : await anonymousVolumesOf(this.#deps.client, id);
     // A prune may have removed that task's container.

@@ -1,12 +1,13 @@
 /** Translates the mounts of a specification for the Engine API. This module is pure. */
 
 import {
-  Mount,
+  type Mount,
   Mount_Type as MountType,
   Mount_BindOptions_Propagation as Propagation,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { IMAGE_VOLUME_DRIVER } from "../../../model/labels/spec-labels.js";
 import { tmpfsOwner } from "../../../model/tmpfs-options.js";
+import { withVolumes } from "../../../model/volumes/replica-volumes.js";
 import { cleanPath, showsEngineData } from "../../../model/volumes/volume-directories.js";
 import type { EngineAnonymousVolume } from "../../engine/anonymous-volumes.js";
 import type { ContainerMount } from "../../engine/engine-types.js";
@@ -43,13 +44,7 @@ export function inheritable(
 
 /** Mounts such volumes by their names, in place of the new ones that the engine would create. */
 export function withInherited(mounts: readonly Mount[], volumes: readonly EngineAnonymousVolume[]): Mount[] {
-  const at = (target: string) => mounts.find((mount) => cleanPath(mount.target) === target);
-  return [
-    ...mounts.filter((mount) => !volumes.some(({ target }) => at(target) === mount)),
-    ...volumes.map(({ name, target }) =>
-      Mount.fromPartial({ ...at(target), type: MountType.VOLUME, source: name, target }),
-    ),
-  ];
+  return withVolumes(mounts, Object.fromEntries(volumes.map(({ name, target }) => [target, name])));
 }
 
 function isExecutableTmpfs({ type, tmpfsOptions }: Mount): boolean {

@@ -47,6 +47,11 @@ export function serverGuard({ options: { nodeId, settings, log }, parts }: PartC
 }
 
 export function anonymousData({ options: { log }, parts }: PartContext): Part<AnonymousData> {
-  const offers = new AnonymousData({ ...assignedTasks(parts), onChange: () => parts.session.describeAnew(), log });
-  return { offers, start: () => void offers.start(), stop: () => offers.stop() };
+  const offers = new AnonymousData({
+    ...assignedTasks(parts),
+    onChange: () => parts.session.describeAnew(),
+    onLook: () => parts.volumes.kept?.markTaken(),
+    log,
+  });
+  return { offers, start: () => void offers.start(), onTaskStatus: () => offers.onTasks(), stop: () => offers.stop() };
 }

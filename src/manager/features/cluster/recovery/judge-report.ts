@@ -161,7 +161,8 @@ function isNewerTask(
 /** Lists the volumes of a task that the state pins to one node. Replicas that spread have a copy on each. */
 function pinnedVolumes({ serviceId, slot, volumes }: SurvivingTask, read: StoreReader): readonly string[] {
   const service = read.get("service", serviceId);
-  const isBound = (name: string): boolean => !service || pinnedUses(service, slot).some((use) => use.name === name);
+  const isBound = (name: string): boolean =>
+    !service || pinnedUses(read, service, slot).some((use) => use.name === name);
   return volumes.filter((name) => PINS.get(read, name)?.nodeId && isBound(name));
 }
 

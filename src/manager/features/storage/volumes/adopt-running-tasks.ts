@@ -39,7 +39,9 @@ export async function adoptCluster(store: Store): Promise<void> {
 /** Runs once in the life of a cluster. SwarmKit's store demands an extension for each kind of resource; that of pins also marks this step as done. */
 async function introducePins(store: Store): Promise<void> {
   const overlapping = store.view((read) =>
-    read.all("service").filter((one) => startsFirst(one) && pinnedUses(one, 1).some(({ isWritable }) => isWritable)),
+    read
+      .all("service")
+      .filter((one) => startsFirst(one) && pinnedUses(read, one, 1).some(({ isWritable }) => isWritable)),
   );
   await store.update((tx) => {
     for (const { kind } of [KEPT_START_FIRST, MOVES]) addExtension(tx, kind);

@@ -13,11 +13,16 @@ import {
 } from "../../../../model/volumes/volume-use.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import type { SlotVolumes } from "../../../orchestrator/task-hooks.js";
+import { hasOwnVolumes, passesFiles, replicaUser } from "./own-volumes.js";
 import { KEPT_START_FIRST, PINS } from "./records.js";
 
 /** Returns the volumes of a slot that tie it to a node. */
-export function pinnedUses({ id, spec }: Pick<Service, "id" | "spec">, slot: number): readonly VolumeUse[] {
-  return volumeUses(slotUser(id, spec, slot)).filter((use) => volumeBinding(use, spec) === "pinned");
+export function pinnedUses(
+  read: StoreReader,
+  service: Pick<Service, "id" | "spec">,
+  slot: number,
+): readonly VolumeUse[] {
+  return volumeUses(replicaUser(read, service, slot)).filter((use) => volumeBinding(use, service.spec) === "pinned");
 }
 
 /**
@@ -32,7 +37,7 @@ export function isExclusive(read: StoreReader, service: Service, slot: number, w
 
 /** Returns the pinned volumes that a slot writes to. */
 export function writtenPins(read: StoreReader, service: Service, slot: number): readonly VolumeUse[] {
-  return pinnedUses(service, slot).filter(
+  return pinnedUses(read, service, slot).filter(
     ({ name, isWritable }) => isWritable && !isRemoteOrPerNode(PINS.get(read, name)),
   );
 }
@@ -52,14 +57,16 @@ export function keepsStartFirst(read: StoreReader, service: Service): boolean {
  * @param view reads the store as it is at the time of the call
  */
 export function slotVolumes(service: Service, view: <T>(read: (read: StoreReader) => T) => T): SlotVolumes | undefined {
-  const uses = pinnedUses(service, 1);
+  const uses = view((read) => pinnedUses(read, service, 1));
+  const hasOwn = view((read) => hasOwnVolumes(read, service));
   const isAtMostOne = atMostOneSetting(service.spec) === true;
-  const hasServer = serverVolumes(slotUser(service.id, service.spec, 1)).length > 0;
-  if (uses.length === 0 && !isAtMostOne && !hasServer) return undefined;
+  const hasServer =
+    serverVolumes(slotUser(service.id, service.spec, 1)).length > 0 || view((read) => passesFiles(read, service));
+  if (uses.length === 0 && !isAtMostOne && !hasServer && !hasOwn) return undefined;
   return {
     isExclusive: (slot) => view((read) => isExclusive(read, service, slot)),
     hasServer,
-    isOrdered: (isAtMostOne && uses.length === 0) || uses.some(({ isPerSlot }) => isPerSlot),
+    isOrdered: hasOwn || (isAtMostOne && uses.length === 0) || uses.some(({ isPerSlot }) => isPerSlot),
     holder: view((read) => uses.map(({ name }) => PINS.get(read, name)?.nodeId).find(Boolean)),
   };
 }

@@ -5,6 +5,7 @@ import { VolumeNeedsService } from "../../../../api/generated/tswarm/v1/volume_n
 import { VolumePinsService } from "../../../../api/generated/tswarm/v1/volume_pins.js";
 import { harmful } from "../../../../model/docker/docker-limits.js";
 import { serviceLabel } from "../../../../model/labels/label.js";
+import { OWN_VOLUMES_LABEL } from "../../../../model/labels/task-label.js";
 import { PIN_LABEL } from "../../../../model/volumes/volume-directories.js";
 import { isUnderWay } from "../../../../model/volumes/volume-needs.js";
 import { AT_MOST_ONE_LABEL, atMostOneSetting, VOLUME_LABELS } from "../../../../model/volumes/volume-use.js";
@@ -13,6 +14,7 @@ import { unaryService } from "../../../calls/unary-service.js";
 import { CHOSEN, WITH_ROLLBACK } from "../../../control/hooks.js";
 import type { Feature, FeatureContext } from "../../../feature.js";
 import type { VolumeBinding } from "../../../scheduler/volume-binding.js";
+import { isWanted } from "../../../task-rules/task-life.js";
 import { RESTORES, RUNS } from "../backups/records.js";
 import { checkPinLabel } from "./directory-checks.js";
 import { planDrain } from "./drain-plan.js";
@@ -73,6 +75,17 @@ export const VOLUMES: Feature<LeaderVolumes> = {
       MOVES.all(read)
         .filter(isUnderWay)
         .map(({ volumes: [first] }) => `volume ${first?.name} is moving`),
+    onReturn: ({ worker, tasks = [] }) => {
+      const own = tasks.filter((task) => isWanted(task) && (!worker || task.nodeId === worker.id));
+      const names = own.flatMap((task) =>
+        task.annotations?.labels[OWN_VOLUMES_LABEL] ? task.serviceAnnotations!.name : [],
+      );
+      return [...new Set(names)].map((name) => ({
+        subject: `service ${name}`,
+        text: "its data is in an anonymous volume, which Docker does not give to its next task; to keep the data, mount that volume by its name",
+        isRefusal: false,
+      }));
+    },
   },
   plugin: ({ serviceAnnotations }) => serviceAnnotations?.labels[PIN_LABEL] !== undefined && DIRECTORY_PINS,
   admission: [

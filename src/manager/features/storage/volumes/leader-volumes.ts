@@ -8,6 +8,7 @@ import { VolumeMover } from "./move-run.js";
 import { Surveyor } from "./node-survey.js";
 import { PinReconciler } from "./pin-reconciler.js";
 import { RemovedStacks } from "./removed-stacks.js";
+import { VolumeAdopter } from "./volume-adopter.js";
 import type { VolumePinsOptions } from "./volume-pins-service.js";
 import { VolumePins } from "./volume-pins-service.js";
 
@@ -32,7 +33,7 @@ export class LeaderVolumes {
     this.loop = new ControlLoop(
       store,
       store.clock,
-      [new RemovedStacks(store), new PinReconciler(store, this.surveyor)],
+      [new RemovedStacks(store), new VolumeAdopter(store), new PinReconciler(store, this.surveyor)],
       log,
     );
     this.identities = new ControlLoop(store, store.clock, [new CopyIdentifier(store, caller)], log);

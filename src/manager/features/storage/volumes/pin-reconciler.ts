@@ -2,9 +2,12 @@
  * Keeps the pins up to date: it pins the copies that running tasks use, and asks the nodes about volumes that a service
  * names for the first time. It has a loop of its own, because it waits for nodes.
  */
+
 import type { Task } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../../api/generated/docker/swarmkit/v1/types.js";
 import { VolumeCopy_Kind as CopyKind, type VolumePin } from "../../../../api/generated/tswarm/v1/volume_pins.js";
+import { OWN_VOLUMES_LABEL } from "../../../../model/labels/task-label.js";
+import { keepsVolumes } from "../../../../model/volumes/replica-volumes.js";
 import { namesVolumes, tasksAtOnce, volumeUses } from "../../../../model/volumes/volume-use.js";
 import type { StoreEvent } from "../../../../store/change.js";
 import type { Store } from "../../../../store/store.js";
@@ -18,6 +21,7 @@ import { keepsStartFirst } from "./exclusive-slots.js";
 import { joinedWithoutPin, stackArrivesUntil } from "./expected-volumes.js";
 import type { Surveyor } from "./node-survey.js";
 import { serviceOf } from "./one-off-writers.js";
+import { OWN_VOLUMES, withOwnVolumes } from "./own-volumes.js";
 import { type PinRequester, planPin } from "./pin-plan.js";
 import { KEPT_START_FIRST, PINS } from "./records.js";
 import { roleOf } from "./task-demand.js";
@@ -55,7 +59,8 @@ export class PinReconciler implements Reconciler {
 
   begin(read: StoreReader): void {
     for (const { id, spec } of read.all("service"))
-      if (namesVolumes(spec?.task, spec?.annotations)) this.#changedServices.add(id);
+      if (namesVolumes(spec?.task, spec?.annotations) || OWN_VOLUMES.get(read, spec?.annotations?.name ?? ""))
+        this.#changedServices.add(id);
     for (const id of KEPT_START_FIRST.all(read)) this.#changedServices.add(id);
   }
 
@@ -80,7 +85,12 @@ export class PinReconciler implements Reconciler {
   }
 
   #noticeTask(task: Task, previous: Task | undefined): void {
-    if (!namesVolumes(task.spec, task.serviceAnnotations)) return;
+    if (
+      !namesVolumes(task.spec, task.serviceAnnotations) &&
+      !keepsVolumes(task) &&
+      task.annotations?.labels[OWN_VOLUMES_LABEL] === undefined
+    )
+      return;
     const state = stateOf(task);
     const isNews = !previous || (state !== stateOf(previous) && state >= TaskState.RUNNING);
     if (isNews) this.#changedTasks.add(task.id);
@@ -206,7 +216,7 @@ function requestersOf(task: Task, read: StoreReader): readonly PinRequester[] {
   const service = serviceOf(read, task);
   if (!service || !isWanted(task) || hasEnded(task)) return [];
   const waits = isWaiting(task);
-  return volumeUses(task).flatMap((use) => {
+  return volumeUses(withOwnVolumes(read, task)).flatMap((use) => {
     const pin = PINS.get(read, use.name);
     const role = roleOf(use, pin, service);
     const needsAnswer = waits

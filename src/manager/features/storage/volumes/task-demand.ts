@@ -12,6 +12,7 @@ import {
 } from "../../../../model/labels/task-label.js";
 import type { Hold } from "../../../../model/status/refusal.js";
 import { serverVolumes } from "../../../../model/volumes/database-servers.js";
+import { keepsVolumes } from "../../../../model/volumes/replica-volumes.js";
 import { bindsData } from "../../../../model/volumes/unpinned-data.js";
 import {
   AT_MOST_ONE_LABEL,
@@ -29,6 +30,7 @@ import { volumeDonor } from "../../../task-rules/task-succession.js";
 import { isExclusive } from "./exclusive-slots.js";
 import { serviceOf, writerBefore } from "./one-off-writers.js";
 import { hasOwnCopy, type RivalServer, rivalsOf } from "./one-writer.js";
+import { replicaLabels, withOwnVolumes } from "./own-volumes.js";
 import { including, newPin, PINS, pinnedTo } from "./records.js";
 import {
   doubtHold,
@@ -69,7 +71,8 @@ const UNSURVEYED: VolumeDemand = { ...NO_DEMAND, waits: "" };
  * Determines what a task's volumes demand of its node.
  * @param awaitsSurveys whether a volume counts as unknown until the nodes have been asked about it; otherwise one without a pin is new
  */
-export function volumeDemand(read: StoreReader, task: Task, awaitsSurveys: boolean): VolumeDemand {
+export function volumeDemand(read: StoreReader, stored: Task, awaitsSurveys: boolean): VolumeDemand {
+  const task = withOwnVolumes(read, stored);
   const service = serviceOf(read, task);
   // The task of a service that was just removed is about to be stopped. On another node it would create its volumes anew.
   if (!service) return task.serviceId === "" ? NO_DEMAND : UNSURVEYED;
@@ -80,11 +83,11 @@ export function volumeDemand(read: StoreReader, task: Task, awaitsSurveys: boole
   const volumes: BoundVolume[] = [];
   for (const use of volumeUses(task)) {
     if (hasOwnCopy(read, task, use, service)) continue;
-    const stored = PINS.get(read, use.name);
-    const role = roleOf(use, stored, service);
+    const known = PINS.get(read, use.name);
+    const role = roleOf(use, known, service);
     if (role === "unknown" && awaitsSurveys) return UNSURVEYED;
-    const isBound = role === "bound" || (role === "unknown" && (stored?.nodeId || isPinned(use, service)));
-    if (isBound) volumes.push({ use, pin: stored ?? newPin(use.name) });
+    const isBound = role === "bound" || (role === "unknown" && (known?.nodeId || isPinned(use, service)));
+    if (isBound) volumes.push({ use, pin: known ?? newPin(use.name) });
   }
   const writesPinned = volumes.some(({ use, pin }) => use.isWritable && isPinned(use, service) && !isRemote(pin));
   let demand: VolumeDemand = { volumes, isExclusive: isExclusive(read, service, task.slot, writesPinned) };
@@ -100,8 +103,10 @@ export function volumeDemand(read: StoreReader, task: Task, awaitsSurveys: boole
 }
 
 /** Whether {@link volumeDemand} can have anything to say about a task. It is cheap enough to ask for every task. */
-export function mayHaveDemand({ spec, serviceAnnotations }: Task): boolean {
+export function mayHaveDemand(task: Task): boolean {
+  const { spec, serviceAnnotations } = task;
   return (
+    keepsVolumes(task) ||
     namesVolumes(spec, serviceAnnotations) ||
     bindsData(spec) ||
     serviceAnnotations?.labels[AT_MOST_ONE_LABEL] !== undefined
@@ -206,7 +211,7 @@ export function claimVolumes(
     const held = { ...pinnedTo(pin, tx, nodeId), hasStartedEmpty: true };
     PINS.put(tx, pinnedFor(held, use, serviceOf(tx, task)!));
   }
-  const labels: Record<string, string> = {};
+  const labels: Record<string, string> = { ...replicaLabels(tx, task, nodeId) };
   if (existing.length > 0) labels[EXISTING_VOLUMES_LABEL] = existing.join();
   const newFiles = demand.volumes.flatMap(({ pin }) => (pin.isFile && !pin.hasData ? pin.name : []));
   if (newFiles.length > 0) labels[NEW_FILES_LABEL] = newFiles.join();

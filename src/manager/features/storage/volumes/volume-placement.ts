@@ -4,6 +4,7 @@ import type { Task } from "../../../../api/generated/docker/swarmkit/v1/objects.
 import { getOrAdd } from "../../../../async/get-or-add.js";
 import { type Hold, type Objection, writeObjection } from "../../../../model/status/refusal.js";
 import { isRemoteOrPerNode, JOINED_LABEL, type JoinedVolumes } from "../../../../model/volumes/joined-volumes.js";
+import { keepsVolumes } from "../../../../model/volumes/replica-volumes.js";
 import { bindsData } from "../../../../model/volumes/unpinned-data.js";
 import { namesVolumes, volumeUses } from "../../../../model/volumes/volume-use.js";
 import { type StoreReader, taskSlotKey } from "../../../../store/tables.js";
@@ -27,6 +28,7 @@ import { PROXY_NODES } from "../../ingress/proxy-nodes.js";
 import { TARGETS } from "../backups/records.js";
 import { ExpectedVolumes, expectedTasks } from "./expected-volumes.js";
 import { lastPlacedTask, type RivalServer } from "./one-writer.js";
+import { withOwnVolumes } from "./own-volumes.js";
 import { PINS } from "./records.js";
 import { groupServices } from "./sibling-nodes.js";
 import { allowsNode, type VolumeDemand } from "./task-demand.js";
@@ -59,7 +61,8 @@ export class VolumePlacement {
   }
 
   /** Decides on a task, and counts it on the node that it is given. */
-  place(task: Task, demand: VolumeDemand): VolumeDecision {
+  place(stored: Task, demand: VolumeDemand): VolumeDecision {
+    const task = withOwnVolumes(this.#read, stored);
     const { waits, blocker, only, startingEmpty, rivals = [] } = demand;
     if (waits !== undefined) return this.#waits(task, waits, blocker ? [blocker.nodeId] : rivals.flatMap(keysOf));
     const obstacle = rivals.find(({ nodeId }) => (only?.nodeIds.includes(nodeId) ?? true) && this.#takes(task, nodeId));
@@ -67,7 +70,8 @@ export class VolumePlacement {
     if (joined) return joined;
     if (!only && !startingEmpty && !obstacle) {
       const mayHaveData = namesVolumes(task.spec, task.serviceAnnotations) || bindsData(task.spec);
-      return (mayHaveData && (this.#besideLastTask(task) ?? this.#apartFromGroup(task))) || ANYWHERE;
+      const beside = mayHaveData || keepsVolumes(task) ? this.#besideLastTask(task) : undefined;
+      return beside ?? ((mayHaveData && this.#apartFromGroup(task)) || ANYWHERE);
     }
     const nodeIds = only?.nodeIds ?? [...this.#state.entries()].map(({ id }) => id);
     const entries = nodeIds.flatMap((id) => (allowsNode(demand, id) && this.#state.entry(id)) || []);

@@ -7,13 +7,7 @@ import { ownerTaskId } from "../../../../model/sidecars.js";
 import { hasFinished } from "../../../../model/stacks/runs-once.js";
 import { stopGraceMs } from "../../../../model/task-limits.js";
 import { isRemoteOrPerNode } from "../../../../model/volumes/joined-volumes.js";
-import {
-  namesVolumes,
-  slotUser,
-  type VolumeUse,
-  volumeBinding,
-  volumeUses,
-} from "../../../../model/volumes/volume-use.js";
+import { namesVolumes, type VolumeUse, volumeBinding, volumeUses } from "../../../../model/volumes/volume-use.js";
 import { newObjectId, type RandomBytes } from "../../../../store/object-id.js";
 import { type StoreReader, slotKey } from "../../../../store/tables.js";
 import type { Transaction } from "../../../../store/transaction.js";
@@ -26,6 +20,7 @@ import { PASSES_VOLUMES } from "../../../task-rules/task-succession.js";
 import { taskSource } from "../../tasks/pre-start/task-source.js";
 import { hasRuns } from "../../tasks/schedules/records.js";
 import { newRunTask } from "../../tasks/schedules/run-task.js";
+import { hasOwnVolumes, replicaUser, slotsWithOwnVolumes } from "./own-volumes.js";
 import { PINS } from "./records.js";
 import { roleOf } from "./task-demand.js";
 
@@ -45,11 +40,12 @@ export const STOP_POLL_MS = 25;
 
 export function slotsOf(service: Service, read: StoreReader): readonly SlotUses[] {
   const { id, spec } = service;
-  if (!namesVolumes(spec?.task, spec?.annotations)) return [];
-  const inSlot = (slot: number): SlotUses => ({ service, slot, uses: volumeUses(slotUser(id, spec, slot)) });
+  const hasOwn = hasOwnVolumes(read, service);
+  if (!hasOwn && !namesVolumes(spec?.task, spec?.annotations)) return [];
+  const inSlot = (slot: number): SlotUses => ({ service, slot, uses: volumeUses(replicaUser(read, service, slot)) });
   const first = inSlot(1);
   const mode = spec?.mode;
-  if (!first.uses.some(({ isPerSlot }) => isPerSlot)) return [first];
+  if (!hasOwn && !first.uses.some(({ isPerSlot }) => isPerSlot)) return [first];
   if (mode?.$case !== "replicated" && mode?.$case !== "replicatedJob") {
     return [{ ...first, uses: first.uses.filter(({ isPerSlot }) => !isPerSlot) }];
   }
@@ -59,6 +55,7 @@ export function slotsOf(service: Service, read: StoreReader): readonly SlotUses[
   // Slots that were scaled away keep their volumes for their return.
   const hasPin = (slot: number) => inSlot(slot).uses.some(({ name, isPerSlot }) => isPerSlot && PINS.get(read, name));
   for (let slot = slots.size > 0 ? count + 1 : 1; slot <= MAX_SLOTS && hasPin(slot); slot++) slots.add(slot);
+  for (const slot of slotsWithOwnVolumes(read, service)) slots.add(slot);
   return [...slots].map(inSlot);
 }
 
@@ -88,7 +85,7 @@ function slotsBeside(own: SlotUses, read: StoreReader): readonly SlotUses[] {
     .filter(({ id }) => id !== own.service.id)
     .flatMap((service) =>
       Array.from({ length: count }, (_, at) => own.slot + at)
-        .map((slot) => ({ service, slot, uses: volumeUses(slotUser(service.id, service.spec, slot)) }))
+        .map((slot) => ({ service, slot, uses: volumeUses(replicaUser(read, service, slot)) }))
         // A slot that was scaled away needs its volumes beside the others when it returns.
         .filter(
           ({ slot, uses }) =>
