@@ -47,7 +47,7 @@ export const SERVICE_CREATE_COMMAND: CommandDefinition = {
   },
   helpText: `
 Examples:
-  tsctl service create --name web --replicas 3 --network shop -p 8080:80 nginx:1.27
+  tsctl service create --name web --replicas 3 --network shop -p 8080:80 --image nginx:1.27
   tsctl service create --name cache --network shop,alias=store redis:7 --save ""
   tsctl service create --name agent --mode global --limit-memory 64M -- /usr/bin/my-agent --verbose
   tsctl service create --name report --mode replicated-job --replicas 10 --max-concurrent 2 -- node report.js
