@@ -170,7 +170,7 @@ const FEATURES: readonly Folder[] = [
     "networks",
     "attachable default-encryption ipv6-egress internal-dns load-balancing native-ipv6 publish-addresses shared-addresses",
   ),
-  ...independent("stacks", "migration-holds project-files compose-meaning hostnames"),
+  ...independent("stacks", "migration-holds project-files compose-meaning hostnames containers"),
   ...independent("tasks", "lifecycle-hooks readiness schedules secret-variables sockets tmpfs-owners"),
   {
     folder: "features/monitoring/local-view",

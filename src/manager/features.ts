@@ -26,6 +26,7 @@ import { NATIVE_IPV6 } from "./features/networks/native-ipv6/feature.js";
 import { PUBLISH_ADDRESSES } from "./features/networks/publish-addresses/feature.js";
 import { SHARED_ADDRESSES } from "./features/networks/shared-addresses/feature.js";
 import { COMPOSE_MEANING } from "./features/stacks/compose-meaning/feature.js";
+import { KEPT_CONTAINERS } from "./features/stacks/containers/feature.js";
 import { STACK_DEPLOYMENTS } from "./features/stacks/deployments/feature.js";
 import { KEPT_HOSTNAMES } from "./features/stacks/hostnames/feature.js";
 import { MIGRATION_HOLDS } from "./features/stacks/migration-holds/feature.js";
@@ -85,6 +86,7 @@ export const FEATURES: Features = combineFeatures([
   STACK_DEPLOYMENTS,
   COMPOSE_MEANING,
   KEPT_HOSTNAMES,
+  KEPT_CONTAINERS,
   REPLACED_VALUES,
   SOCKETS,
   TMPFS_OWNERS,

@@ -102,3 +102,10 @@ export function hasPlannedSpec(
   if (isRollback && !before) return true;
   return specDifferences(present.spec!, mergedSpec(present.spec!, spec, BY_ID, !hasReplicas)).length === 0;
 }
+
+/** Whether a write forces a service only to restart it: that was asked for, or the rollout retries tasks that have ended. */
+export function isRestart(planned: PlannedService, spec: ServiceSpec, present: Service): boolean {
+  const forceOf = (one: ServiceSpec | undefined): number => one?.task?.forceUpdate ?? 0;
+  if (forceOf(spec) <= forceOf(present.spec)) return false;
+  return planned.isRestart === true || forceOf(planned.spec) <= forceOf(planned.before?.spec);
+}

@@ -20,6 +20,7 @@ import { isVersionConflict } from "../operations/retry-on-conflict.js";
 import { Status } from "../operations/rpc-status.js";
 import { overrideBudget } from "../operations/services/budgets.js";
 import { removalWarnings } from "../operations/warnings/route-warnings.js";
+import { isRestart } from "./changed-services.js";
 import { withSubject } from "./checks/refusal.js";
 import { remove, withoutUsed } from "./clean-up.js";
 import { endingNote } from "./handovers.js";
@@ -192,6 +193,7 @@ export class StackRollout {
       resolve: service.resolve,
       restoredSpecVersion: service.target?.specVersion,
       takesOverRoutes: true,
+      ...(present && isRestart(service, spec, present) && { isRestart: true }),
       ...(endsHolds && !isUndo && { whenHeld: WhenHeld.END_HOLD }),
     };
     if (!present) return (await writeNewService(connection, spec, options)).service;

@@ -26,6 +26,8 @@ export class FakeAgent {
   readonly #streams: ClientReadableStream<unknown>[] = [];
   readonly tasks = new Map<string, Task>();
   readonly reported = new Map<string, TaskState>();
+  /** Names the container that a report of a task mentions; by default none. */
+  containerOf: ((task: Task, state: TaskState) => string | undefined) | undefined;
   readonly messages: AssignmentsMessage[] = [];
   node: Node | undefined;
   managers: readonly WeightedPeer[] = [];
@@ -97,7 +99,10 @@ export class FakeAgent {
 
   async report(taskId: string, state: TaskState, err = "", message = TaskState[state]): Promise<void> {
     this.reported.set(taskId, state);
-    const status = TaskStatus.fromPartial({ state, err, message, timestamp: { seconds: 1 } });
+    const task = this.tasks.get(taskId);
+    const containerId = task && this.containerOf?.(task, state);
+    const runtimeStatus = containerId ? ({ $case: "container", value: { containerId } } as const) : undefined;
+    const status = TaskStatus.fromPartial({ state, err, message, runtimeStatus, timestamp: { seconds: 1 } });
     await this.#call(DispatcherService.updateTaskStatus, { sessionId: this.sessionId, updates: [{ taskId, status }] });
   }
 

@@ -61,9 +61,12 @@ export function sandboxesFolder(runDir: string): string {
 export class ContainerFiles {
   readonly runDir: string;
   readonly #folder: string;
+  readonly #firstTaskId: () => string;
 
-  constructor(runDir: string, taskId: string) {
+  /** @param firstTaskId returns the task for which the container was created, since it mounts the files of that one's folder */
+  constructor(runDir: string, taskId: string, firstTaskId: () => string = () => taskId) {
     this.runDir = runDir;
+    this.#firstTaskId = firstTaskId;
     this.#folder = join(runDir, TASKS, taskId);
   }
 
@@ -85,12 +88,12 @@ export class ContainerFiles {
 
   /** For a sidecar this becomes a symbolic link to its owner's file, which need not exist when the container is created. */
   get resolvConfPath(): string {
-    return join(this.#folder, "resolv.conf");
+    return join(this.#mounted, "resolv.conf");
   }
 
   /** Returns the path of a file for name resolution, such as "hosts"; undefined for a task without a sandbox. */
   nameFile(name: string): string | undefined {
-    const path = join(this.#folder, name);
+    const path = join(this.#mounted, name);
     return existsSync(path) ? path : undefined;
   }
 
@@ -103,9 +106,18 @@ export class ContainerFiles {
     return existsSync(this.#folder);
   }
 
+  makeFolder(): void {
+    mkdirSync(this.#folder, { recursive: true, mode: 0o700 });
+  }
+
   /** Whether any agent may have started the container. After a reboot nothing is known, so it may have. */
   mayHaveStarted(): boolean {
-    return !this.areThere() || existsSync(join(this.#folder, STARTED));
+    return !this.areThere() || this.wasStarted();
+  }
+
+  /** Whether an agent has asked for the start since the host's boot. */
+  wasStarted(): boolean {
+    return existsSync(join(this.#folder, STARTED));
   }
 
   setStarted(isStarted: boolean): void {
@@ -143,12 +155,13 @@ export class ContainerFiles {
     root: RootIds = HOST_ROOT,
     variables: ReadonlyMap<string, string> = new Map(),
   ): Promise<void> {
-    mkdirSync(this.#folder, { recursive: true, mode: 0o700 });
+    this.makeFolder();
+    mkdirSync(this.#mounted, { recursive: true, mode: 0o700 });
     if (variables.size > 0) writeFileSync(join(this.#folder, VARIABLES), variablesScript(variables), { mode: 0o600 });
     if (hasSandbox) {
       // A sidecar that is prepared again must not empty its owner's file.
       unlessMissing(() => unlinkSync(this.resolvConfPath));
-      for (const path of NAME_FILES.map((name) => join(this.#folder, name))) {
+      for (const path of NAME_FILES.map((name) => join(this.#mounted, name))) {
         writeFileSync(path, "", { mode: 0o644 });
         if (root !== HOST_ROOT) chownSync(path, root.uid, root.gid);
       }
@@ -177,7 +190,7 @@ export class ContainerFiles {
       ...(spec?.mounts ?? []).map(({ target }) => cleanPath(target)),
     ];
     const names = NAME_FILES.filter((name) => hasSandbox && (withHostname || name !== "hostname")).map((name) =>
-      bindMount(join(this.#folder, name), `/etc/${name}`, name === "hostname" && spec?.readOnly === true),
+      bindMount(join(this.#mounted, name), `/etc/${name}`, name === "hostname" && spec?.readOnly === true),
     );
     return [...names.filter(({ Target }) => !taken.includes(Target)), ...given];
   }
@@ -192,8 +205,8 @@ export class ContainerFiles {
       unlessMissing(() => unlinkSync(this.resolvConfPath));
       symlinkSync(ownerResolvConf, this.resolvConfPath);
     }
-    writeFileSync(join(this.#folder, "hosts"), hosts);
-    writeFileSync(join(this.#folder, "hostname"), `${hostname}\n`);
+    writeFileSync(join(this.#mounted, "hosts"), hosts);
+    writeFileSync(join(this.#mounted, "hostname"), `${hostname}\n`);
     writeFileSync(join(this.#folder, NETWORK), `${namespacePath}\n`, { mode: 0o600 });
     // An earlier attempt may have left a link.
     rmSync(join(folder, containerId), { force: true });
@@ -205,8 +218,8 @@ export class ContainerFiles {
    * find their container by that path in /proc/self/mountinfo. It has to come before {@link join}.
    */
   showId(containerId: string): void {
-    const hosts = join(this.#folder, "hosts");
-    const moved = join(this.#folder, TASKS, containerId, "hosts");
+    const hosts = join(this.#mounted, "hosts");
+    const moved = join(this.#mounted, TASKS, containerId, "hosts");
     const present = realpathSync(hosts);
     mkdirSync(dirname(moved), { recursive: true });
     renameSync(present, moved);
@@ -230,19 +243,35 @@ export class ContainerFiles {
     return existsSync(join(sandboxesFolder(this.runDir), containerId));
   }
 
-  async remove(): Promise<void> {
-    // A start that never happened may have left a link, whatever became of its container.
+  /** @param isShared whether other tasks have the same container, which then keeps the files that it mounts */
+  async remove(isShared = false): Promise<void> {
+    this.withdrawStart();
+    if (!isShared) rmSync(this.#mounted, { recursive: true, force: true });
+    if (this.#folder !== this.#mounted) rmSync(this.#folder, { recursive: true, force: true });
+  }
+
+  /** Removes the links of a start that never happened, so that the OCI runtime refuses it from now on. */
+  withdrawStart(): void {
     for (const name of namesIn(sandboxesFolder(this.runDir))) {
       const path = join(sandboxesFolder(this.runDir), name);
       const target = unlessMissing(() => readlinkSync(path));
       if (target?.startsWith(`${this.#folder}/`)) rmSync(path, { force: true });
     }
-    rmSync(this.#folder, { recursive: true, force: true });
+  }
+
+  /** The folder of the files that the container mounts. */
+  get #mounted(): string {
+    return join(this.runDir, TASKS, this.#firstTaskId());
   }
 
   #payload(at: number): string {
-    return join(this.#folder, `payload-${at}`);
+    return join(this.#mounted, payloadName(at));
   }
+}
+
+/** Returns the name of the file with a task's secret or config. */
+export function payloadName(at: number): string {
+  return `payload-${at}`;
 }
 
 function namesIn(folder: string): readonly string[] {

@@ -1,6 +1,8 @@
 /** Manages this node's containers on its engine, and waits for their changes. */
+
 import type { Clock } from "../../async/clock.js";
 import { NODE_LABEL, TASK_LABEL } from "../../model/labels/spec-labels.js";
+import type { ContainerRuns } from "./container-runs.js";
 import type { EngineClient } from "./engine-client.js";
 import { EngineError, ignoreGone, isStatus, NO_ANSWER } from "./engine-error.js";
 import type { ContainerDetails, ContainerSummary } from "./engine-types.js";
@@ -30,26 +32,28 @@ export interface CreatedContainer {
 export type ContainerCondition = (container: ContainerDetails) => boolean | number;
 
 export class EngineContainers {
+  readonly runs: ContainerRuns;
   readonly #client: EngineClient;
   readonly #watch: EngineWatch;
   readonly #nodeId: string;
   readonly #clock: Clock;
 
-  constructor(client: EngineClient, watch: EngineWatch, nodeId: string, clock: Clock) {
+  constructor(client: EngineClient, watch: EngineWatch, nodeId: string, clock: Clock, runs: ContainerRuns) {
+    this.runs = runs;
     this.#client = client;
     this.#watch = watch;
     this.#nodeId = nodeId;
     this.#clock = clock;
   }
 
-  /** Returns the ids of all tasks that have containers. */
+  /** Returns the ids of all tasks for which containers were created. */
   async tasks(): Promise<readonly string[]> {
     return tasksOf(await this.#list([]));
   }
 
   /** Returns the ids of the task's containers. There are several if the engine was slow to answer a creation; only the first was ever started. */
   async of(taskId: string): Promise<readonly string[]> {
-    const found = await this.#list([`${TASK_LABEL}=${taskId}`]);
+    const found = await this.#list([`${TASK_LABEL}=${this.runs.firstTaskOf(taskId)}`]);
     const isNew = ({ State: state }: ContainerSummary) => Number(state === "created");
     return [...found].sort((a, b) => isNew(a) - isNew(b)).map(({ Id: id }) => id);
   }
@@ -72,6 +76,15 @@ export class EngineContainers {
 
   async start(id: string): Promise<void> {
     await this.#client.json({ method: "POST", path: `/containers/${id}/start`, timeoutMs: SLOW_TIMEOUT_MS });
+  }
+
+  /** Gives a stopped container the name of the task that starts it again. If something else has that name, it is changed as by {@link create}. */
+  async rename({ Id: id, Name: present }: ContainerDetails, name: string): Promise<void> {
+    if (present.startsWith(`/${name}`)) return;
+    const request = (to: string) =>
+      ({ method: "POST", path: `/containers/${id}/rename`, query: { name: to } }) as const;
+    if (await this.#requestIgnoring([409], request(name))) return;
+    await this.#client.json(request(`${name}-${this.#nodeId.slice(0, 8)}`));
   }
 
   /** Sends a signal to a container; does nothing when the container is not running or no longer exists. */

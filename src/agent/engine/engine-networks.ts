@@ -28,15 +28,24 @@ export class EngineNetworks {
     this.#log = log;
   }
 
-  /** Makes the networks that are missing, and starts a container that was created on the first one. @throws EngineError */
-  async startOn(networks: readonly Network[], containerId: string, start: () => Promise<void>): Promise<void> {
+  /**
+   * Makes the networks that are missing, and starts a container that was created on the first one.
+   * @param hasRun whether the container has run before. It then knows the first network by an id that may be gone.
+   * @throws EngineError
+   */
+  async startOn(
+    networks: readonly Network[],
+    containerId: string,
+    start: () => Promise<void>,
+    hasRun = false,
+  ): Promise<void> {
     try {
       await this.#turns.run(async () => {
         const present = await this.#removeUnused(networks.map(engineNetworkName));
         for (const [at, network] of networks.entries()) {
           const name = engineNetworkName(network);
           if (!present.includes(name)) await this.#post("/networks/create", engineNetworkBody(network.spec!, name));
-          if (at > 0) await this.#post(`/networks/${name}/connect`, { Container: containerId });
+          if (at > 0 || hasRun) await this.#post(`/networks/${name}/connect`, { Container: containerId });
         }
         await start();
       });

@@ -97,6 +97,14 @@ export interface ContainerDetails {
   readonly ResolvConfPath?: string;
   readonly HostsPath?: string;
   readonly HostnamePath?: string;
+  readonly Mounts?:
+    | readonly {
+        readonly Type?: string;
+        readonly Name?: string;
+        readonly Source: string;
+        readonly Destination: string;
+      }[]
+    | null;
   readonly NetworkSettings?: {
     /** The file of the network namespace that the engine has made. */
     readonly SandboxKey?: string;
@@ -105,6 +113,7 @@ export interface ContainerDetails {
   };
   readonly Config: {
     readonly Hostname: string;
+    readonly Env?: readonly string[] | null;
     readonly Tty: boolean;
     readonly StopSignal?: string;
     readonly ExposedPorts?: Readonly<Record<string, unknown>> | null;

@@ -48,7 +48,10 @@ export async function findTerminationCause(
   const events = async (filters: object) =>
     client.lines<EngineEvent>({ path: "/events", query: { since: "1", until, filters: JSON.stringify(filters) } });
   try {
-    const own = await events({ container: [container.Id], event: ["kill", "die"] });
+    // The container may have run earlier tasks.
+    const startedMs = Date.parse(container.State.StartedAt);
+    const all = await events({ container: [container.Id], event: ["kill", "die"] });
+    const own = all.filter(({ timeNano }) => !(timeNano / 1e6 < startedMs));
     if (own.some(isEnd)) return causeFromEvents(own, backMs, container.Config.StopSignal);
     return causeWithoutEvents(container, await events({}), keepsContainers, bootTimeMs(clock.now()));
   } catch (error) {

@@ -49,9 +49,12 @@ export class TaskFiles {
   readonly #of: ProjectTask;
   readonly #node: ProjectNode;
   readonly #payloads: Payloads;
+  readonly #stageId: () => string;
   readonly #entries: readonly (ProjectMount & { readonly mount: Mount | undefined })[];
 
-  constructor(of: ProjectTask, node: ProjectNode, payloads: Payloads) {
+  /** @param stageId returns the task for which the container was created, since it mounts that one's stage */
+  constructor(of: ProjectTask, node: ProjectNode, payloads: Payloads, stageId: () => string = () => of.task.id) {
+    this.#stageId = stageId;
     this.#of = of;
     this.#node = node;
     this.#payloads = payloads;
@@ -86,7 +89,7 @@ export class TaskFiles {
       mount && isVolume(mount) && isStaged(one, mount, facts) ? volumeDraft(mount) : [],
     );
     await this.#node.volumes.hold({ taskId: task.id, name }, hidden);
-    await runJob("prepare", task.id, trees, facts.user);
+    await runJob("prepare", this.#stageId(), trees, facts.user);
   }
 
   /** Updates the volumes, just before the container starts. */
@@ -94,7 +97,7 @@ export class TaskFiles {
     if (existsSync(this.#path(DELIVERED))) return;
     // The stage is lost when the host restarts.
     if (!existsSync(this.#path(PREPARED))) await this.prepare(facts);
-    const { task, spec, payloads } = this.#of;
+    const { spec, payloads } = this.#of;
     const mounts = this.#entries.map(async ({ mount, ...one }) => ({
       target: cleanPath(one.target),
       ...(mount && { volume: await this.#volumeJob(one, mount, facts) }),
@@ -105,12 +108,12 @@ export class TaskFiles {
         .map(({ type, source, target }) => ({ target: cleanPath(target), ...(type === MountType.BIND && { source }) })),
       ...payloads.map(({ folder, target }) => ({ target: resolve(folder, target), isFile: true })),
     ];
-    await runJob("deliver", { taskId: task.id, mounts: await Promise.all(mounts), others });
+    await runJob("deliver", { taskId: this.#stageId(), mounts: await Promise.all(mounts), others });
   }
 
   /** Frees the memory of a task that has ended, which may stay in the history for long. */
   async retire(): Promise<void> {
-    await removeStage(this.#of.task.id);
+    await removeStage(this.#stageId());
     const mayHaveHolder = this.#entries.some(({ mount }) => mount?.volumeOptions?.subpath);
     if (mayHaveHolder) await stopHolder(this.#node.client, this.#of.task.id);
   }
@@ -144,7 +147,7 @@ export class TaskFiles {
   }
 
   #path(entry: string | number): string {
-    return stagePath(this.#of.task.id, entry);
+    return stagePath(this.#stageId(), entry);
   }
 }
 

@@ -292,6 +292,8 @@ export interface Executor {
    * @returns a function that removes the listener
    */
   onTraces?(listener: (taskIds: readonly string[]) => void): () => void;
+  /** Whether a task has ended and left something that a later task may continue with, so that only a manager can say that it is an orphan. */
+  mayBeContinued?(taskId: string): Promise<boolean>;
   /** Removes all resources of a task that is no longer known, and kills its remaining processes. */
   purge(taskId: string): Promise<void>;
   describe(): RuntimeDescription;

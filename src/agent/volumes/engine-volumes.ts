@@ -4,6 +4,7 @@ import { existsSync, mkdirSync, opendirSync, readdirSync, rmSync, writeFileSync 
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import type { StandaloneContainer } from "../../api/generated/tswarm/v1/volumes.js";
+import { taskIdOfContainer } from "../../model/labels/container-task.js";
 import { NODE_LABEL, TASK_LABEL, TASK_NAME_LABEL } from "../../model/labels/spec-labels.js";
 import { ANONYMOUS_NAME } from "../../model/volumes/unpinned-data.js";
 import { boundDevice, cleanPath, directoryOf, isWithin } from "../../model/volumes/volume-directories.js";
@@ -201,7 +202,7 @@ export class EngineVolumes implements VolumeStore {
     const heldFor = isOfNode ? heldTaskId(labels) : undefined;
     return {
       name: userName(container),
-      taskId: heldFor ?? (isOfNode ? labels[TASK_LABEL] : undefined),
+      taskId: heldFor ?? (isOfNode ? taskIdOfContainer(labels, container.Names?.[0]) : undefined),
       isRunning: heldFor === undefined && !STOPPED_STATES.includes(container.State ?? ""),
     };
   }

@@ -2,6 +2,7 @@
  * Keeps the anonymous volumes in which tasks have left files. An ended container holds its volumes
  * and says whose they are, also after a power cut. Before it is removed, a record takes its place.
  */
+
 import { readdirSync, readFileSync } from "node:fs";
 import { rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -10,7 +11,8 @@ import type { KeptVolume } from "../../api/generated/tswarm/v1/volumes.js";
 import { pause, within } from "../../async/timeout.js";
 import { unlessMissing } from "../../host/missing-file.js";
 import type { Log } from "../../log/log.js";
-import { NODE_LABEL, TASK_LABEL, TASK_NAME_LABEL } from "../../model/labels/spec-labels.js";
+import { taskIdOfContainer } from "../../model/labels/container-task.js";
+import { NODE_LABEL, TASK_NAME_LABEL } from "../../model/labels/spec-labels.js";
 import { isOneOff } from "../../model/labels/task-label.js";
 import { isMapping, jsonOf } from "../../model/text/decode.js";
 import { isDisposable, largestAndLast } from "../../model/volumes/image-volumes.js";
@@ -49,6 +51,7 @@ interface ListedContainer {
 }
 
 interface InspectedContainer extends MountedContainer {
+  readonly Name: string;
   readonly Created: string;
   readonly State: { readonly FinishedAt?: string };
 }
@@ -180,7 +183,7 @@ export class KeptVolumes {
     const container = await client.json<InspectedContainer>(request).catch(ignoreGone);
     const labels = container?.Config.Labels ?? {};
     if (!container) return [];
-    const taskId = labels[TASK_LABEL] ?? "";
+    const taskId = taskIdOfContainer(labels, container.Name) ?? "";
     const task = known ?? tasks().find(({ id }) => id === taskId);
     const [service = "", replica = ""] = labels[TASK_NAME_LABEL]?.split(".") ?? [];
     const all = anonymousVolumes(container);

@@ -332,8 +332,13 @@ export class Worker {
 
   async #purge(executor: Executor, id: string): Promise<void> {
     const { clock, random, log } = this.#deps;
-    log(`removing orphaned task ${id}`, "warning");
     this.#purging.add(id);
+    // A power cut may have cost the task's record. In doubt it stays, and the executor reports it again.
+    if (!this.#assigned.isComplete && executor.mayBeContinued) {
+      const mayStay = await executor.mayBeContinued(id).catch(() => true);
+      if (mayStay || this.#managers.has(id)) return void this.#purging.delete(id);
+    }
+    log(`removing orphaned task ${id}`, "warning");
     for (let attempt = 0; attempt < PURGE_ATTEMPTS && !this.#stopped; attempt++) {
       try {
         await executor.purge(id);

@@ -1,12 +1,11 @@
 /** Implements `tsctl service restart SERVICE…`. */
 
-import { ResolveImages } from "../../api/generated/tswarm/v1/service_images.js";
 import { isScheduled } from "../../model/schedules/labels.js";
 import { forced } from "../../model/service-spec.js";
 import { isStoppedByUser } from "../../model/stacks/user-stop.js";
 import { tasksAtOnce } from "../../model/volumes/volume-use.js";
 import { findService, serviceName } from "../../operations/objects.js";
-import { changeService } from "../../operations/services/change-service.js";
+import { changeService, restartOptions } from "../../operations/services/change-service.js";
 import { addBudgetFlag, applyBudgetFlag } from "../budget-flag.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError } from "../failure.js";
@@ -37,7 +36,7 @@ const restartServices: Action = async (invocation) => {
     await warnOfUpdate(invocation, connection, service, spec, "update");
   }
   for (const [id, service] of services) {
-    await changeService(connection, service, forced, { resolve: ResolveImages.WHEN_NEW });
+    await changeService(connection, service, forced, restartOptions(service));
     await applyBudgetFlag(invocation, connection, { $case: "serviceId", value: id });
   }
   const changed = [...services].map(([id, service]) => ({ id, name: serviceName(service) }));

@@ -146,7 +146,8 @@ async function startServices(invocation: Invocation, verb: Verb): Promise<number
     if (reason) return [];
     const runsOnce = runsToCompletion(spec ?? live!.spec!, isAwaited(name));
     const own = { name: serviceName(live!), key: name, before: live, spec, dependsOn, runsOnce };
-    return { ...own, hasReplicas: spec?.mode !== live!.spec!.mode, resolve: ResolveImages.WHEN_NEW, isResized: false };
+    const hasReplicas = spec?.mode !== live!.spec!.mode;
+    return { ...own, hasReplicas, resolve: ResolveImages.NEVER, isResized: false, isRestart: true };
   });
   return rollOut(invocation, connection, verb, {
     ...DeploymentPlan.fromPartial({ ...settings, timeoutMs, stack }),

@@ -2,6 +2,7 @@
 
 import { rmSync } from "node:fs";
 import { join } from "node:path";
+import { CONTAINER_RUNS_FILE } from "../../agent/engine/container-runs.js";
 import { unlinkNode } from "../../agent/engine/oci-runtime.js";
 import { IMAGE_BLOBS } from "../../agent/images/cluster-images.js";
 import { PINNED_IMAGES } from "../../agent/images/pinned-images.js";
@@ -32,6 +33,7 @@ const PARTS = [
   IMAGE_BLOBS,
   ACCESS_LOG_FOLDER,
   FAILURE_LOGS_FOLDER,
+  CONTAINER_RUNS_FILE,
   LEVEL_FILE,
 ];
 const REMOVAL_TRIES = 10;

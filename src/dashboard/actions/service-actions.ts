@@ -20,7 +20,7 @@ import { findRevision, listRevisions, rollBackTo } from "../../operations/histor
 import { hasTags, previewImages } from "../../operations/image/service-writes.js";
 import { listNetworks, listNodes, networkName, nodeName, serviceName } from "../../operations/objects.js";
 import { refuseHeld } from "../../operations/recovery.js";
-import { changeService, rollBackService } from "../../operations/services/change-service.js";
+import { changeService, restartOptions, rollBackService } from "../../operations/services/change-service.js";
 import { scaledMode, withImage } from "../../operations/services/service-edits.js";
 import { checkChange, networksToCheck } from "../../operations/volumes/check-service.js";
 import { routeWarnings } from "../../operations/warnings/route-warnings.js";
@@ -38,6 +38,7 @@ interface Edit {
   readonly command: string;
   readonly spec: ServiceSpec;
   readonly resolve?: ResolveImages;
+  readonly isRestart?: boolean | undefined;
   /** What to say about the image unless the leader looks it up. */
   readonly imageWarning?: string | undefined;
   readonly rollback?: { readonly revision: number | undefined; readonly undone: readonly Revision[] };
@@ -78,8 +79,11 @@ async function editOf({ connection, images }: ActionContext, service: Specified,
         spec: { ...spec, mode },
       };
     }
-    case "restart":
-      return { title: `Restart ${name}`, command: `tsctl service update --force ${name}`, spec: forced(spec) };
+    case "restart": {
+      const options = restartOptions(service);
+      const command = `tsctl service ${options.isRestart ? "restart" : "update --force"} ${name}`;
+      return { title: `Restart ${name}`, command, spec: forced(spec), ...options };
+    }
     case "update-image": {
       const container = containerOf(spec.task);
       if (!container) throw new ClientError(`service ${name} runs no container, so it has no image`);
@@ -200,7 +204,7 @@ function rebuiltImages(report: ImageReport | undefined, undone: readonly Revisio
 }
 
 async function apply(connection: Connection, service: Specified, edit: Edit): Promise<readonly string[]> {
-  const { spec, resolve = ResolveImages.WHEN_NEW, rollback } = edit;
+  const { spec, resolve = ResolveImages.WHEN_NEW, isRestart, rollback } = edit;
   if (rollback) {
     const { revision } = rollback;
     await (revision === undefined ? rollBackService(connection, service) : rollBackTo(connection, service, revision));
@@ -210,7 +214,10 @@ async function apply(connection: Connection, service: Specified, edit: Edit): Pr
     if (basisOf(current) !== basisOf(service.spec)) throw new OutdatedPlanError();
     return spec;
   };
-  return imageWarnings((await changeService(connection, service, change, { resolve })).report, edit);
+  return imageWarnings(
+    (await changeService(connection, service, change, { resolve, ...(isRestart && { isRestart }) })).report,
+    edit,
+  );
 }
 
 function imageWarnings(report: ImageReport | undefined, { imageWarning }: Edit): readonly string[] {

@@ -1,6 +1,7 @@
 /** Tells the history what clients do with the node's engine: `docker exec`, and the removal of volumes. Only a manager's node can. */
+
 import type { RecordAccessRequest } from "../../api/generated/tswarm/v1/history.js";
-import { TASK_LABEL } from "../../model/labels/spec-labels.js";
+import { taskIdOfContainer } from "../../model/labels/container-task.js";
 import { withAuthor } from "../../operations/author.js";
 import type { Connection } from "../../operations/connection.js";
 import { recordAccess } from "../../operations/history/record-access.js";
@@ -25,7 +26,11 @@ export class AccessReports {
     const handle = async (call: ServerCall): Promise<typeof TO_ENGINE> => {
       await this.#report(call, async (nodeId) => {
         const found = await inspect(encodeURIComponent(call.params.id!)).catch(() => undefined);
-        const value = found && { nodeId, taskId: found.labels[TASK_LABEL] ?? "", container: found.name };
+        const value = found && {
+          nodeId,
+          taskId: taskIdOfContainer(found.labels, `/${found.name}`) ?? "",
+          container: found.name,
+        };
         return value && { $case: "exec", value };
       });
       return TO_ENGINE;

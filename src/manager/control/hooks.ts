@@ -46,7 +46,9 @@ export interface WriteContext {
 }
 
 export interface ServiceWrite
-  extends Partial<Pick<WriteRequest, "resolve" | "restoredSpecVersion" | "takesOverRoutes" | "writer" | "whenHeld">> {
+  extends Partial<
+    Pick<WriteRequest, "resolve" | "restoredSpecVersion" | "takesOverRoutes" | "writer" | "whenHeld" | "isRestart">
+  > {
   readonly context: WriteContext;
   readonly path: WritePath;
   /** Empty for a new service that another manager will give its id. */

@@ -40,7 +40,7 @@ import { restores } from "./write-meaning.js";
 
 type WriteOptions = Pick<
   ServiceWrite,
-  "resolve" | "restoredSpecVersion" | "takesOverRoutes" | "writer" | "whenHeld" | "emptyVolumes"
+  "resolve" | "restoredSpecVersion" | "takesOverRoutes" | "writer" | "whenHeld" | "isRestart" | "emptyVolumes"
 >;
 
 export function serviceMethods(context: ControlContext): Methods {

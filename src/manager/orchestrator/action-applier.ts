@@ -8,11 +8,12 @@ import {
   type UpdateStatus,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Clock } from "../../async/clock.js";
-import { PRE_STOP_FOR_LABEL } from "../../model/labels/task-label.js";
+import { GIVEN_UP_LABEL, PRE_STOP_FOR_LABEL } from "../../model/labels/task-label.js";
 import { predefinedNetwork } from "../../model/network/node-local-networks.js";
 import { serviceNetworks } from "../../model/service-spec.js";
 import { markOutdatedFiles } from "../../model/stacks/project-files.js";
 import { hasRunToEnd } from "../../model/stacks/runs-once.js";
+import { isStoppedByUser } from "../../model/stacks/user-stop.js";
 import { type TaskStep, withStep } from "../../model/status/task-report.js";
 import { readUpdate, withUpdate } from "../../model/status/update-report.js";
 import {
@@ -29,6 +30,7 @@ import { type StoreReader, taskSlotKey } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
 import { serviceName } from "../calls/names.js";
 import { obeysBudget, orchestrationOf, whyBudgetWaits } from "../task-rules/budget.js";
+import { containerHolder, isGivenUp, isProjectReplica } from "../task-rules/own-container.js";
 import { addedPorts, findPortConflict, lacksIngressNetwork } from "../task-rules/port-needs.js";
 import { withCredentialsOf } from "../task-rules/registry-credentials.js";
 import { hasEnded, stateOf } from "../task-rules/task-life.js";
@@ -78,7 +80,7 @@ export class ActionApplier {
         desire(tx, action);
         return;
       case "remove":
-        removeTask(tx, action.taskId);
+        removeFromSlot(tx, action.taskId);
         return;
       case "delete":
         if (tx.get("task", action.taskId)) tx.remove("task", action.taskId);
@@ -118,9 +120,15 @@ function exceedsBudget(read: StoreReader, serviceId: string, step: ActionGroup, 
   return whyBudgetWaits(read, stopped, nowMs, [orchestrationOf(service)]) !== undefined;
 }
 
-function desire(tx: Transaction, { taskId, desiredState, labels, step }: Action & { readonly kind: "desire" }): void {
+function desire(tx: Transaction, action: Action & { readonly kind: "desire" }): void {
+  const { taskId, desiredState, step } = action;
   const task = tx.get("task", taskId);
   if (!task || task.desiredState >= desiredState) return;
+  const isStopped = desiredState === TaskState.SHUTDOWN && isProjectReplica(task);
+  const labels =
+    isStopped && isGivenUp(task, tx.find("task", "slot", taskSlotKey(task)))
+      ? { ...action.labels, [GIVEN_UP_LABEL]: "true" }
+      : action.labels;
   const { annotations, status } = task;
   tx.update("task", {
     ...task,
@@ -128,6 +136,15 @@ function desire(tx: Transaction, { taskId, desiredState, labels, step }: Action 
     ...(labels && annotations ? { annotations: { ...annotations, labels: { ...annotations.labels, ...labels } } } : {}),
     ...(step && status ? { status: withStep(status, step) } : {}),
   });
+}
+
+/** A replica that `tsctl stop` finds between two tasks keeps its container too. */
+function removeFromSlot(tx: Transaction, taskId: string): void {
+  const task = tx.get("task", taskId);
+  const isStopped = task && isStoppedByUser(tx.get("service", task.serviceId)?.spec);
+  if (isStopped && containerHolder(tx.find("task", "slot", taskSlotKey(task)))?.id === taskId)
+    tx.update("task", { ...task, desiredState: TaskState.REMOVE });
+  else removeTask(tx, taskId);
 }
 
 /** Removes a task. One that does not run, and that no node will ever report on, is deleted at once and need not wait for the reaper. */

@@ -15,15 +15,16 @@ import { stateOf } from "../task-rules/task-life.js";
 import { predecessorId } from "../task-rules/task-succession.js";
 import { haveSameSpec } from "./dirty.js";
 import { nodeCondition } from "./node-condition.js";
-import { type ClusterContext, createdMs, isExclusive, isSerial, type Slot } from "./slot.js";
+import { type ClusterContext, createdMs, isExclusive, isSerial, type Slot, wantedTasks } from "./slot.js";
 import type { UpdateSettings } from "./update-settings.js";
 
 /** How long a task that has to leave its node waits for a successor that has no node: long enough for tasks that are stopping to make room. */
 export const PLACEMENT_TIMEOUT_MS = 30_000;
 
-/** Whether the slot's old task stops before its new one starts. A slot that must never have two live tasks always stops first. */
+/** Whether the slot's old task stops before its new one starts. A slot that must never have two live tasks always stops first, and so does a restart in the same container. */
 export function stopsFirst(slot: Slot, order: UpdateOrder, context: ClusterContext): boolean {
-  return order !== UpdateOrder.START_FIRST || isSerial(slot, context);
+  if (order !== UpdateOrder.START_FIRST || isSerial(slot, context)) return true;
+  return wantedTasks(slot).some((task) => context.awaitsRestart?.(task));
 }
 
 /** Whether the task runs, and may go on until its successor is ready. */

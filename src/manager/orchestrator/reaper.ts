@@ -4,10 +4,11 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { hasFinished } from "../../model/stacks/runs-once.js";
 import { keepsVolumes } from "../../model/volumes/replica-volumes.js";
+import { containerHolder } from "../task-rules/own-container.js";
 import { isOver, isWanted, stateOf } from "../task-rules/task-life.js";
 import { lastStartedTask, volumeDonor } from "../task-rules/task-succession.js";
 import { restartRules, restarts } from "./restart.js";
-import { newestTask, type Slot } from "./slot.js";
+import { isOpen, newestTask, type Slot } from "./slot.js";
 import { hasFailedIn, isMadeBy, isOnTrialIn } from "./task-marks.js";
 
 const NONE: readonly string[] = [];
@@ -22,8 +23,9 @@ export function reapableTasks(slot: Slot, historyLimit: number, update: string |
   const { tasks } = slot;
   if (tasks.length === 1 && tasks[0]!.desiredState < TaskState.REMOVE) return NONE;
   const removed = tasks.filter((task) => isOver(task) && task.desiredState === TaskState.REMOVE).map(({ id }) => id);
-  const surplus = surplusHistory(slot, historyLimit, update);
-  return surplus.length > 0 ? [...removed, ...surplus] : removed;
+  const all = [...removed, ...surplusHistory(slot, historyLimit, update)];
+  const holder = all.length > 0 && isOpen(slot) ? containerHolder(tasks) : undefined;
+  return holder ? all.filter((id) => id !== holder.id) : all;
 }
 
 function surplusHistory(slot: Slot, historyLimit: number, update: string | undefined): readonly string[] {

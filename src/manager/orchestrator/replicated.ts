@@ -3,7 +3,9 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState, UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { ownerName } from "../../model/sidecars.js";
+import { hasComposeMeaning } from "../../model/stacks/compose-meaning.js";
 import { isUnfinished } from "../../model/updates/last-converged.js";
+import { containerHolder } from "../task-rules/own-container.js";
 import { isOver } from "../task-rules/task-life.js";
 import type { ActionGroup } from "./action.js";
 import { jobSize } from "./job.js";
@@ -22,6 +24,8 @@ export interface ScalePlan {
   readonly removed: readonly Slot[];
   /** Whether there is more to do than the limit allowed. */
   readonly isPartial: boolean;
+  /** The closed slots that get a task again, and must keep the one with their container. */
+  readonly reopened?: readonly Slot[];
 }
 
 const NO_CHANGE: ScalePlan = { steps: [], removed: [], isPartial: false };
@@ -40,9 +44,14 @@ export function* scaleReplicas(
   const replicas = mode?.$case === "replicated" ? mode.value.replicas : 0;
   const missing = replicas - table.open;
   if (missing > 0) {
-    const numbers = table.lowestFree(Math.min(missing, limit));
+    const stopped = hasComposeMeaning(rules.service.spec?.annotations?.labels) ? stoppedSlots(table) : [];
+    // Slots with volumes of their own come back in the order of their numbers.
+    const first = context.volumes?.isOrdered ? [] : stopped.map(({ number }) => number);
+    const count = Math.min(missing, limit);
+    const numbers = [...new Set([...first, ...table.lowestFree(count)])].slice(0, count);
+    const reopened = stopped.filter(({ number }) => missing > limit || numbers.includes(number));
     const like = modelWhilePaused(rules, table, context);
-    return { ...NO_CHANGE, steps: createSlots(numbers, table, rules, like), isPartial: missing > limit };
+    return { ...NO_CHANGE, steps: createSlots(numbers, table, rules, like), isPartial: missing > limit, reopened };
   }
   if (missing === 0) return NO_CHANGE;
   const surplus = Math.min(-missing, limit);
@@ -88,6 +97,12 @@ function createSlots(
     const isFree = table.get(number)?.tasks.every(isOver) ?? true;
     return [{ ...replacement({ number, nodeId: "" }, isFree ? goal : TaskState.READY), ...(like && { like }) }];
   });
+}
+
+/** Lists the closed slots whose replicas still have their containers, the lowest numbers first. */
+function stoppedSlots(table: SlotTable): readonly Slot[] {
+  const closed = [...table.slots()].filter((slot) => !isOpen(slot) && containerHolder(slot.tasks));
+  return closed.sort((a, b) => a.number - b.number);
 }
 
 function* openSlots(table: SlotTable): Generator<Slot> {

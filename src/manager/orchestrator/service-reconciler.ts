@@ -186,7 +186,7 @@ export class ServiceReconciler {
     const handled = new Set<Slot>();
     const count = yield* this.#scale(rules, view);
     if (count.isPartial) this.#isDue = true;
-    for (const slot of count.removed) handled.add(slot);
+    for (const slot of [...count.removed, ...(count.reopened ?? [])]) handled.add(slot);
     const steps: ActionGroup[] = [...count.steps, ...(isHeldBack ? [] : this.#replace(rules, view, handled, timers))];
     yield* this.#reconcileSlots(keys, rules, view, handled, steps, timers);
     return { steps, timers: soonest(timers) };
@@ -326,7 +326,7 @@ export class ServiceReconciler {
       // What follows a stop that has to wait for the budget must wait too.
       steps.push(...(own.length > 1 && view.obeysBudget?.(rules.service) ? [own.flat()] : own));
       if (wakeAtMs !== undefined) timers.push({ key, atMs: wakeAtMs });
-      // The tasks of a stopped service stay for their logs.
+      // The tasks of a stopped service stay for their logs and their containers.
       const keepsTasks = isStoppedByUser(rules.service.spec);
       if (slot && !keepsTasks) steps.push(...deletions(reapableTasks(slot, view.historyLimit, rules.update)));
       if (++examined % STRIDE === 0) yield;

@@ -51,6 +51,7 @@ export function serviceStoreView(store: Pick<Store, "view">, nowMs: number, feat
     network: (id) => view((read) => read.get("network", id)),
     task: (id) => view((read) => read.get("task", id)),
     isObsolete: (task) => view((read) => isObsolete(task, read)),
+    awaitsRestart: (task) => view((read) => features.containers?.awaitsRestart(read, task) ?? false),
     hasDockerManager: () => view((read) => read.find("node", "role", String(NodeRole.MANAGER)).some(isDockerManager)),
     tasksOf: (serviceId) => view((read) => read.find("task", "service", serviceId)),
     volumesOf(service) {

@@ -29,6 +29,8 @@ export interface ClusterContext {
   node(id: string): Node | undefined;
   /** Whether a secret, a config or a network that the task needs has been removed, so that its version cannot run again. */
   isObsolete?(task: Task): boolean;
+  /** Whether the task is to be restarted in its own container. */
+  awaitsRestart?(task: Task): boolean;
   /** Whether one of Docker's managers could become the leader. */
   hasDockerManager?(): boolean;
   /**

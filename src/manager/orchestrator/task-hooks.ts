@@ -34,6 +34,23 @@ export interface StrictChecks {
   readonly records: readonly Selector[];
 }
 
+/** The node that has the container of a task's replica. */
+export interface FormerNode {
+  readonly nodeId: string;
+  /** Whether a task of the slot has failed there before it could start. */
+  readonly failsToStart: boolean;
+}
+
+/** Lets the replicas of a project start again in their own containers. */
+export interface OwnContainers {
+  /** Returns the node that a project's task gets in preference to all others. */
+  formerNode(read: StoreReader, task: Task): FormerNode | undefined;
+  /** Runs in the transaction that gives a task its node. @returns the label that names its container */
+  claim(tx: RecordWriter, task: Task, nodeId: string): Readonly<Record<string, string>> | undefined;
+  /** Whether the task differs from its service only by a restart, so that its successor needs its container. */
+  awaitsRestart(read: StoreReader, task: Task): boolean;
+}
+
 export interface TaskHooks extends NodeNeeds {
   /** Whether a feature runs the tasks of a service, so that the orchestrator leaves them alone. */
   ownsTasks(read: StoreReader, serviceId: string): boolean;
@@ -65,6 +82,7 @@ export interface TaskHooks extends NodeNeeds {
   planFacts?(read: StoreReader, service: Service): PlanFacts | undefined;
   /** Runs in the same transaction. @returns the label that says on which published ports the task has to listen */
   awaitedPorts?(read: StoreReader, task: Task): Readonly<Record<string, string>> | undefined;
+  readonly containers?: OwnContainers;
   readonly binding?: VolumeBinding;
   readonly companions?: Companions;
   /** The nodes whose ports 80 and 443 are taken, and the kind of the records that decide it. */

@@ -96,6 +96,11 @@ export class PendingGroup {
     return this.#queue[this.#head];
   }
 
+  /** Lists the waiting tasks, oldest first. */
+  all(): readonly QueuedTask[] {
+    return this.#queue.filter(({ isGone }) => !isGone);
+  }
+
   /** Marks a task so that the reason is written to it again. */
   untell(waiting: QueuedTask): void {
     this.#unreported?.add(waiting);

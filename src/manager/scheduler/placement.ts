@@ -96,14 +96,15 @@ export function placeOne(task: Task, state: ClusterState, ranking: Ranking, rule
   return decision;
 }
 
-/** Decides on a task whose node was chosen when the task was created. Only whether the task fits there is checked. */
+/** Decides on a task whose node is chosen already. Only whether the task fits there is checked. */
 export function placeOnItsNode(
   task: Task,
   state: ClusterState,
   wanted: Requirements,
   { serviceId, maxReplicas }: RankingRules,
+  nodeId = task.nodeId,
 ): Decision {
-  const entry = state.entry(task.nodeId);
+  const entry = state.entry(nodeId);
   if (!entry?.node) return refused(task.id, { kind: "no-node", objections: [{ kind: "removed" }] });
   const tasks = state.replicasOn(serviceId, entry.index);
   // The container of an attachment is on its node already, also on one that is to run no tasks.

@@ -16,6 +16,7 @@ import type { Transaction } from "../../store/transaction.js";
 import type { Selector } from "../../store/watch-hub.js";
 import type { Reconciler } from "../loop/control-loop.js";
 import type { TaskHooks } from "../orchestrator/task-hooks.js";
+import { isProjectReplica } from "../task-rules/own-container.js";
 import { isAttachment, isSchedulable, statusAt } from "../task-rules/task-life.js";
 import type { ClusterState } from "./cluster-state.js";
 import { type BackSince, ColdStart } from "./cold-start.js";
@@ -25,6 +26,7 @@ import { type PendingGroup, rulesOf } from "./pending-group.js";
 import { type Decision, GroupPlacement, placeOnItsNode, refused } from "./placement.js";
 import type { Ranking, RankingRules } from "./ranking.js";
 import { Rankings } from "./rankings.js";
+import { failureRank } from "./recent-failures.js";
 import { type Requirements, requirementsOf } from "./requirements.js";
 import { clusterStrategy, type Strategy } from "./strategy.js";
 import type { VolumeBinding } from "./volume-binding.js";
@@ -222,6 +224,8 @@ export class Scheduler implements Reconciler {
    */
   #placeGroup(group: PendingGroup, decisions: Decision[], budget: WorkBudget, nowMs: number): boolean {
     const { pending, state } = this.#observer;
+    this.#returnToContainers(group, decisions, nowMs);
+    if (group.size === 0) return true;
     let allowance = this.#beginColdStart(group, decisions, nowMs);
     if (group.size === 0) return true;
     const { ranking, isOwn } = this.#rankings.choose(group.requirements(this.#strategy), group.rules, group.size);
@@ -254,6 +258,25 @@ export class Scheduler implements Reconciler {
     if (!budget.isSpent) return true;
     pending.postpone(group);
     return false;
+  }
+
+  /** Places the replicas of a project on the nodes that have their containers, where those take them. */
+  #returnToContainers(group: PendingGroup, decisions: Decision[], nowMs: number): void {
+    const { containers } = this.features;
+    if (!containers || !isProjectReplica(group.first()!.task)) return;
+    const { pending, state } = this.#observer;
+    for (const waiting of group.all()) {
+      const { task } = waiting;
+      const former = this.#store.view((read) => containers.formerNode(read, task));
+      const entry = former && state.entry(former.nodeId);
+      if (!entry || entry.isDiskFull || (former.failsToStart && failureRank(entry, group.rules.version) > 0)) continue;
+      const wanted = group.requirements(this.#strategy);
+      const decision = placeOnItsNode(task, state, wanted, group.rules, entry.id);
+      if (!decision.entry) continue;
+      decisions.push(decision);
+      pending.deleteWaiting(waiting);
+      this.#coldStart?.placedOne(task, entry.id, nowMs);
+    }
   }
 
   /** Places the service's first replica where a cold start asks for that. @returns how many more tasks of the group may be placed now */
@@ -314,11 +337,12 @@ export class Scheduler implements Reconciler {
     const named = this.features.claimHostname?.(tx, task, this.features);
     const checked = this.features.firstCheckResults?.(tx, task, current);
     const awaited = this.features.awaitedPorts?.(tx, task);
+    const container = this.features.containers?.claim(tx, task, entry.id);
     tx.update("task", {
       ...task,
       annotations:
-        annotations && (named || checked || awaited)
-          ? { ...annotations, labels: { ...annotations.labels, ...named, ...checked, ...awaited } }
+        annotations && (named || checked || awaited || container)
+          ? { ...annotations, labels: { ...annotations.labels, ...named, ...checked, ...awaited, ...container } }
           : annotations,
       nodeId: entry.id,
       assignedGenericResources: generic,

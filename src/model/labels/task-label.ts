@@ -35,6 +35,10 @@ export const VOLUMES_FROM_LABEL = "tswarm.volumes-from";
 export const KEEPS_VOLUMES_LABEL = "tswarm.keeps-volumes";
 /** The label of a task with pinned volumes that its specification lacks. It has their names by their targets, as JSON. */
 export const OWN_VOLUMES_LABEL = "tswarm.own-volumes";
+/** The label of a task that starts the container of an earlier task again; its value is that container's id. */
+export const CONTAINER_LABEL = "tswarm.container";
+/** The label of a project's task that was stopped while an older task of its slot ran on. The replica keeps that one's container. */
+export const GIVEN_UP_LABEL = "tswarm.given-up";
 /** The label of a task that was given an address which another task of its slot held. */
 export const SHARES_ADDRESS_LABEL = "tswarm.shares-address";
 /**

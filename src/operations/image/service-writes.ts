@@ -22,7 +22,7 @@ import { type Connection, hasStatus } from "../connection.js";
 import { Status } from "../rpc-status.js";
 
 export type ImageOptions = Partial<
-  Pick<ServiceWrite, "resolve" | "restoredSpecVersion" | "takesOverRoutes" | "writer" | "whenHeld">
+  Pick<ServiceWrite, "resolve" | "restoredSpecVersion" | "takesOverRoutes" | "writer" | "whenHeld" | "isRestart">
 >;
 
 export interface Written {
@@ -86,8 +86,8 @@ export async function previewImages(
 
 /** Returns whether a write needs more than the Control API has. */
 function needsOptions(spec: ServiceSpec, options: ImageOptions): boolean {
-  const { takesOverRoutes, restoredSpecVersion, writer, whenHeld } = options;
-  if (restoredSpecVersion !== undefined || writer !== undefined || whenHeld !== undefined) return true;
+  const { takesOverRoutes, restoredSpecVersion, writer, whenHeld, isRestart } = options;
+  if (isRestart || restoredSpecVersion !== undefined || writer !== undefined || whenHeld !== undefined) return true;
   return hasTags(spec) || (takesOverRoutes === true && serviceRouting(spec) !== undefined);
 }
 

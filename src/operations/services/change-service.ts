@@ -5,6 +5,8 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/control.js";
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { ResolveImages } from "../../api/generated/tswarm/v1/service_images.js";
+import { hasComposeMeaning } from "../../model/stacks/compose-meaning.js";
 import { EMPTY_VOLUMES_MARK } from "../../model/stacks/releases.js";
 import type { Connection } from "../connection.js";
 import { ClientError } from "../failure.js";
@@ -32,6 +34,11 @@ export function changeService(
     },
     reread: () => readAgain(connection, service),
   });
+}
+
+/** Returns the options of a forced update that is meant as a restart. A project's replicas keep their containers and images, as under Compose. */
+export function restartOptions({ spec }: Service): ImageOptions {
+  return hasComposeMeaning(spec?.annotations?.labels) ? { resolve: ResolveImages.NEVER, isRestart: true } : {};
 }
 
 /** Returns the service to the specification before the last update. */

@@ -6,8 +6,8 @@ export type Service = (typeof SERVICES)[number];
 
 /** The files in which each service keeps rows, by the name of the place. */
 const ROW_FILES: Readonly<Record<Service, Readonly<Record<string, string>>>> = {
-  web: { static: "/static/rows", uploads: "/uploads/rows", anonymous: "/anonymous/rows" },
-  db: { db: "/var/db/data/rows" },
+  web: { static: "/static/rows", uploads: "/uploads/rows", anonymous: "/anonymous/rows", "web-container": "/rows" },
+  db: { db: "/var/db/data/rows", "db-container": "/rows" },
   cache: { cache: "/tmp/rows" },
 };
 export const PLACES: readonly string[] = SERVICES.flatMap((service) => Object.keys(ROW_FILES[service]));

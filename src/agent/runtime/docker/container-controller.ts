@@ -49,11 +49,12 @@ import { containerExit, startFailure } from "./container-exit.js";
 import { ContainerHealthMonitor } from "./container-health.js";
 import { ContainerProcess } from "./container-process.js";
 import { ContainerProject } from "./container-project.js";
-import { removeContainer } from "./container-removal.js";
+import { leaveSharedContainer, removeContainer, removeTraces } from "./container-removal.js";
 import { killStrays } from "./container-strays.js";
 import { type ContainerTask, runsOnce } from "./container-task.js";
 import { ToolboxProcesses } from "./container-toolbox.js";
 import { type EngineStats, usageOf } from "./container-usage.js";
+import { findEarlier, takeEarlier } from "./earlier-container.js";
 import { copyDatabase, missesFiles } from "./replica-volumes.js";
 import { killEarlierCommands, listedCommand } from "./running-commands.js";
 import { type ExitSource, HOST_RESTARTED, unreportedExit } from "./unreported-exit.js";
@@ -104,7 +105,10 @@ export class ContainerController implements TaskController {
     this.#payloads = payloads;
     this.#process = new ContainerProcess(files, task.task.status?.state);
     this.#id = this.#process.containerId;
-    this.#project = hasProjectFiles(task.spec) ? new ContainerProject(task, dependencies, payloads) : undefined;
+    const stageId = () => this.#firstTaskId;
+    this.#project = hasProjectFiles(task.spec)
+      ? new ContainerProject(task, dependencies, payloads, stageId)
+      : undefined;
     this.#creation = new ContainerCreation(task, files, dependencies, payloads, this.#project);
     const targetId = toolboxTargetId(task.task);
     this.#toolbox = targetId ? new ToolboxProcesses(dependencies.containers, task.task.id, targetId) : undefined;
@@ -120,6 +124,7 @@ export class ContainerController implements TaskController {
     payloadData(this.#task.payloads, this.#payloads, this.#task.label);
     await this.#withTaskErrors(async () => {
       if (await this.#find()) return;
+      if (await findEarlier(this.#deps.containers, this.#task)) return this.#creation.prepareRestart();
       const { id, platformNote, warning } = await this.#creation.create(signal, progress);
       this.#id = id;
       this.#isNew = true;
@@ -145,10 +150,13 @@ export class ContainerController implements TaskController {
         (await forTask(this.#task.label, this.#deps.volumes.rivalOf(servedVolumes(this.#task.task)))) ??
         (await this.#deps.volumes.projects?.twinOf(this.#task.task));
       if (rival) this.#fail(rival, false, { reason: "rival-container" });
-      if (await missesFiles(this.#deps, this.#task.task, this.#id!)) return this.#lost();
+      if (!this.#isRestart && (await missesFiles(this.#deps, this.#task.task, this.#id!))) return this.#lost();
       // The files are lost if the host was restarted since the container was created.
-      if (!this.#files.areThere()) await this.#creation.makeFiles();
-      await copyDatabase(this.#deps, this.#task.task, this.#id!);
+      if (!this.#files.areThere() || this.#isRestart) await this.#creation.makeFiles();
+      if (found && this.#isRestart) {
+        await removeStage(this.#firstTaskId);
+        await this.#deps.containers.rename(found, this.#task.name);
+      } else await copyDatabase(this.#deps, this.#task.task, this.#id!);
       await this.#project?.deliver(found?.Image);
       const id = this.#id!;
       if (this.#task.network === "sandbox") {
@@ -195,14 +203,15 @@ export class ContainerController implements TaskController {
 
   async shutdown(): Promise<void> {
     const { containers, clock } = this.#deps;
-    if (this.#isOverWithoutEngine()) return;
+    if (this.#hasPassedOn || this.#isOverWithoutEngine()) return;
     // The image may define a stop signal of its own.
     let stopSignal = this.#settings?.stopSignal;
     if (!this.#isAwaited) {
       const found = await this.#details();
       if (!found) return;
       // The container is removed, so that a start that the engine has not performed yet finds nothing to start.
-      if (found.State.Status === "created") return containers.remove(found.Id);
+      if (found.State.Status === "created")
+        return this.#isRestart ? this.#files.withdrawStart() : containers.remove(found.Id);
       if (!found.State.Running) return;
       stopSignal = found.Config.StopSignal;
     }
@@ -220,6 +229,7 @@ export class ContainerController implements TaskController {
   }
 
   async ensureEnded(): Promise<void> {
+    if (this.#hasPassedOn) return;
     if (!this.#hasExited) await this.shutdown();
     const isOver = this.#isOverWithoutEngine();
     const id = isOver ? this.#id : await this.#find();
@@ -232,6 +242,7 @@ export class ContainerController implements TaskController {
   }
 
   async terminate(): Promise<void> {
+    if (this.#hasPassedOn) return;
     if (this.#deps.containers.isEngineAway && this.#id !== undefined) {
       this.#isStopping = true;
       await killStrays(this.#id, this.#task.label);
@@ -246,14 +257,15 @@ export class ContainerController implements TaskController {
   }
 
   async remove(): Promise<void> {
-    const id = await this.#find();
-    const volumes = await this.anonymousVolumes();
+    const { containers, client } = this.#deps;
+    const taskId = this.#task.task.id;
+    if (await leaveSharedContainer(this.#deps, taskId, this.#files)) return;
+    const id = this.#id ?? (await containers.of(taskId))[0];
+    const volumes = this.#anonymous ?? (id === undefined ? [] : await anonymousVolumesOf(client, id));
     if (id !== undefined) await removeContainer(this.#deps, id, volumes, this.#task.task);
     if (id !== undefined && this.#mayStartLate) await killStrays(id, this.#task.label);
     await this.#releaseNetworks();
-    await removeStage(this.#task.task.id);
-    await this.#deps.volumes.release(this.#task.task.id);
-    await this.#files.remove();
+    await removeTraces(this.#deps, taskId, this.#files);
   }
 
   detach(): void {
@@ -314,6 +326,20 @@ export class ContainerController implements TaskController {
     return this.#anonymous ?? [];
   }
 
+  get #firstTaskId(): string {
+    return this.#deps.containers.runs.firstTaskOf(this.#task.task.id);
+  }
+
+  /** Whether the task has got the container of an earlier one. */
+  get #isRestart(): boolean {
+    return this.#firstTaskId !== this.#task.task.id;
+  }
+
+  /** Whether a later task has got the container, so that this one has none. */
+  get #hasPassedOn(): boolean {
+    return this.#deps.containers.runs.isOver(this.#task.task.id);
+  }
+
   /** Whether the container has started, and {@link wait} has yet to see its end. */
   get #isAwaited(): boolean {
     return this.#settings !== undefined && !this.#hasExited;
@@ -335,7 +361,8 @@ export class ContainerController implements TaskController {
   async #startOnNetworks(id: string): Promise<void> {
     const { containers, networks } = this.#deps;
     const lans = lanNetworksOf(this.#task.task);
-    await (networks && lans.length > 0 ? networks.startOn(lans, id, () => containers.start(id)) : containers.start(id));
+    const start = () => containers.start(id);
+    await (networks && lans.length > 0 ? networks.startOn(lans, id, start, this.#isRestart) : start());
   }
 
   async #releaseNetworks(): Promise<void> {
@@ -374,6 +401,7 @@ export class ContainerController implements TaskController {
 
   /** Finds the task's container, no matter which agent process created it. @returns its id; undefined when there is none */
   async #find(): Promise<string | undefined> {
+    if (this.#hasPassedOn) return undefined;
     this.#id ??= (await this.#deps.containers.of(this.#task.task.id))[0];
     return this.#id;
   }
@@ -385,6 +413,9 @@ export class ContainerController implements TaskController {
 
   /** Reads the state of a container that may not have started yet. @throws TaskError when there is no container */
   async #inspectBeforeStart(): Promise<ContainerDetails> {
+    const { containers, clock } = this.#deps;
+    if (!(await this.#find()) && !this.#hasPassedOn && !this.#files.wasStarted())
+      this.#id = await takeEarlier(containers, this.#task, () => clock.now());
     const found = await this.#details();
     return found && found.State.Status !== "removing" ? found : this.#lost();
   }
@@ -392,7 +423,8 @@ export class ContainerController implements TaskController {
   /** Asks for a new container in place of one that was removed, as by `docker system prune`. A task that may have run never runs again. */
   async #lost(): Promise<never> {
     if (this.#files.mayHaveStarted()) this.#gone();
-    if (this.#id !== undefined) await this.#deps.containers.remove(this.#id);
+    if (this.#isRestart) this.#deps.containers.runs.forget(this.#task.task.id);
+    else if (this.#id !== undefined) await this.#deps.containers.remove(this.#id);
     this.#id = undefined;
     this.#anonymous = undefined;
     throw new PreparationLostError(
@@ -402,8 +434,11 @@ export class ContainerController implements TaskController {
 
   async #details(): Promise<ContainerDetails | undefined> {
     const id = await this.#find();
-    const found = id === undefined ? undefined : await this.#deps.containers.inspect(id).catch(ignoreGone);
-    if (found) this.#process.observe(found);
+    const { containers } = this.#deps;
+    const inspected = id === undefined ? undefined : await containers.inspect(id).catch(ignoreGone);
+    if (!inspected || this.#hasPassedOn) return undefined;
+    const found = containers.runs.seenBy(this.#task.task.id, inspected);
+    this.#process.observe(found);
     return found;
   }
 
@@ -418,7 +453,7 @@ export class ContainerController implements TaskController {
     const found = await this.#untilEnd(hasEnded, this.#detached.signal);
     this.#hasExited = true;
     // What fails here is done when the task is removed.
-    void this.#project?.files.retire().catch(() => {});
+    if (!this.#hasPassedOn) void this.#project?.files.retire().catch(() => {});
     if ("code" in found) return found;
     void this.#releaseNetworks();
     const by = this.#isStopping ? "itself" : await containers.whoEnded(found);
@@ -463,7 +498,11 @@ export class ContainerController implements TaskController {
   /** Does the same as {@link EngineContainers.until}. @throws TaskError when there is no container */
   async #until(condition: ContainerCondition, signal: AbortSignal): Promise<ContainerDetails> {
     const id = (await this.#find()) ?? this.#gone();
-    return (await this.#deps.containers.until(id, condition, signal).catch(ignoreGone)) ?? this.#gone();
+    const { containers } = this.#deps;
+    const isMet: ContainerCondition = (one) =>
+      this.#hasPassedOn || condition(containers.runs.seenBy(this.#task.task.id, one));
+    const found = await containers.until(id, isMet, signal).catch(ignoreGone);
+    return found && !this.#hasPassedOn ? found : this.#gone();
   }
 
   /** Converts errors of the engine into a TaskError that names the task and says whether a retry can help. */

@@ -1,6 +1,7 @@
 /** Creates the container of a task: it pulls the images, provides the volumes and the files, and asks the engine. */
 
 import type { ContainerSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
+import type { Mount } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { recordedIds } from "../../../model/images/service-images.js";
 import { isOneOff, toolboxTargetId, VOLUMES_FROM_LABEL } from "../../../model/labels/task-label.js";
 import { lanNetworksOf } from "../../../model/network/lan-networks.js";
@@ -97,6 +98,14 @@ export class ContainerCreation {
     return (await first.catch(ignoreGone)) ?? pullAndCreate();
   }
 
+  /** Does what a task needs that starts an earlier container again. That one may still run, so its files stay as they are. @throws TaskError */
+  async prepareRestart(): Promise<void> {
+    await this.#fitEngine();
+    const { spec, task } = this.#task;
+    await this.#provideVolumes({ ...spec, mounts: withVolumes(spec.mounts, ownVolumesOf(task)) });
+    this.#files.makeFolder();
+  }
+
   /** Writes the files that the container mounts, such as its secrets. They are lost when the host restarts. */
   async makeFiles(): Promise<void> {
     const { payloads, label, network } = this.#task;
@@ -140,22 +149,14 @@ export class ContainerCreation {
   }
 
   async #create(spec: ContainerSpec): Promise<CreatedContainer> {
-    const { name, network, task, label } = this.#task;
+    const { name, network, task } = this.#task;
     const problem = mountProblem(this.#project?.otherMounts ?? spec.mounts, await this.#deps.client.version());
     if (problem !== undefined) this.#fail(problem);
-    const engine = await this.#deps.engine?.();
-    const unfit = engine && this.#deps.problem?.(engine);
-    // It is the node's fault and may pass, so the task waits, as it does for an engine that is down.
-    if (unfit !== undefined) throw new TaskError(`${label}: ${unfit}`, false);
+    const engine = await this.#fitEngine();
     const hasUserNamespace = engine !== undefined && containerRoot(engine) !== HOST_ROOT;
     if (hasUserNamespace && lanNetworksOf(task).length > 0)
       this.#fail("macvlan and ipvlan networks need an engine without userns-remap");
-    const user = { taskId: task.id, name };
-    await forTask(label, this.#deps.volumes.checkExisting(existingVolumes(task)));
-    await forTask(label, createDirectories(this.#deps.volumes, task, spec.mounts));
-    await forTask(label, this.#deps.volumes.useDirectories(pinnedDirectories(task)));
-    const wanted = this.#deps.sockets ? withSocket(task, spec.mounts, this.#deps.sockets) : spec.mounts;
-    const held = await forTask(label, this.#deps.volumes.containerMounts(user, wanted));
+    const held = await this.#provideVolumes(spec);
     await this.makeFiles();
     const mounts = (await this.#project?.prepare(spec.image, held)) ?? held;
     const writesHostname = Number.parseInt(engine?.ServerVersion ?? "", 10) < FIRST_WITHOUT_HOSTNAME_FILE;
@@ -183,6 +184,25 @@ export class ContainerCreation {
     });
     const { id, platformNote, warnings = [] } = await this.#deps.containers.create(task.id, name, config);
     return { id, platformNote, warning: creationWarning(warnings, task) };
+  }
+
+  /** @returns the mounts as the engine gets them @throws TaskError */
+  async #provideVolumes(spec: ContainerSpec): Promise<readonly Mount[]> {
+    const { name, task, label } = this.#task;
+    const user = { taskId: task.id, name };
+    await forTask(label, this.#deps.volumes.checkExisting(existingVolumes(task)));
+    await forTask(label, createDirectories(this.#deps.volumes, task, spec.mounts));
+    await forTask(label, this.#deps.volumes.useDirectories(pinnedDirectories(task)));
+    const wanted = this.#deps.sockets ? withSocket(task, spec.mounts, this.#deps.sockets) : spec.mounts;
+    return forTask(label, this.#deps.volumes.containerMounts(user, wanted));
+  }
+
+  async #fitEngine(): Promise<EngineInfo | undefined> {
+    const engine = await this.#deps.engine?.();
+    const unfit = engine && this.#deps.problem?.(engine);
+    // It is the node's fault and may pass, so the task waits, as it does for an engine that is down.
+    if (unfit !== undefined) throw new TaskError(`${this.#task.label}: ${unfit}`, false);
+    return engine;
   }
 
   /** Finds the target of a toolbox. Only a task of this node can be one, whatever a manager asks for. */

@@ -8,7 +8,7 @@ import type { EngineContainers } from "../../engine/engine-containers.js";
 import { ignoreGone, isStatus, NO_ANSWER } from "../../engine/engine-error.js";
 import type { ContainerDetails } from "../../engine/engine-types.js";
 import { type LogRequest, type LogSource, type TaskLogs, taskNotice, unreadableNotice } from "../task-logs.js";
-import { EngineLog } from "./engine-log.js";
+import { EngineLog, type LogPart } from "./engine-log.js";
 import type { EngineLine } from "./log-frame-parser.js";
 
 export class ContainerLogs implements TaskLogs {
@@ -41,7 +41,27 @@ const RETRY_DELAY_MS = 1000;
 const OVERLAP_NANOS = 500_000_000n;
 
 const NO_READABLE_LOG = "its log driver does not support reading; use --log-driver json-file, local or journald";
+const STOPPED_SENDING = "the Docker Engine stopped sending it";
 const LOG_IS_GONE = 'its log is gone, because its container was removed, for example by "docker system prune"';
+
+/** The engine counts the newest lines from the end of the whole log. So for a part that ends earlier, this finds the time at which they begin. */
+async function withTailBeforeEnd(client: EngineClient, part: LogPart): Promise<LogPart> {
+  const { lines, untilNanos } = part;
+  if (!lines || untilNanos === undefined) return part;
+  const whole = { ...part, lines: undefined };
+  const log = await EngineLog.open(client, whole, () => {});
+  let times: readonly bigint[] = [];
+  try {
+    for (let read = log.read(); read.length > 0 || !log.hasEnded; read = log.read()) {
+      times = [...times, ...read.map(({ timestamp }) => nanosOf(timestamp))].slice(-lines);
+      if (read.length === 0 && !(await log.more(IDLE_TIMEOUT_MS))) throw new Error(STOPPED_SENDING);
+    }
+  } finally {
+    log.close();
+  }
+  if (log.failure) throw log.failure;
+  return { ...whole, sinceNanos: times.length < lines ? part.sinceNanos : times[0]! };
+}
 
 /** Both output streams of one container, in the order in which it wrote them. */
 class ContainerLogSource implements LogSource {
@@ -125,7 +145,7 @@ class ContainerLogSource implements LogSource {
       if (log.hasEnded) return this.#ended(log);
       if (follow && this.#hasBegun) return this.#lane.rest();
       const isMore = await log.more(follow ? FIRST_LINES_MS : IDLE_TIMEOUT_MS);
-      if (!follow && !isMore) throw new Error("the Docker Engine stopped sending it");
+      if (!follow && !isMore) throw new Error(STOPPED_SENDING);
       this.#hasBegun = true;
     }
   }
@@ -166,7 +186,15 @@ class ContainerLogSource implements LogSource {
   async #container(): Promise<ContainerDetails | undefined> {
     const [id] = await this.#containers.of(this.taskId);
     if (id === undefined) return undefined;
-    return this.#containers.inspect(id).catch(ignoreGone);
+    const found = await this.#containers.inspect(id).catch(ignoreGone);
+    return found && this.#containers.runs.seenBy(this.taskId, found);
+  }
+
+  /** The times between which the container's log is this task's. Other tasks may have run in it before and after. */
+  get #period(): { readonly sinceNanos: bigint; readonly untilNanos: bigint | undefined } {
+    const { sinceMs = 0, untilMs } = this.#containers.runs.of(this.taskId) ?? {};
+    const nanos = (ms: number): bigint => BigInt(Math.floor(ms)) * 1_000_000n;
+    return { sinceNanos: nanos(sinceMs), untilNanos: untilMs === undefined ? undefined : nanos(untilMs) - 1n };
   }
 
   async #open(): Promise<EngineLog | undefined> {
@@ -179,22 +207,26 @@ class ContainerLogSource implements LogSource {
       return undefined;
     }
     const { streams, lines, sinceNanos, follow, wake } = this.#request;
+    const period = this.#period;
     const readNanos = this.#newestNanos - OVERLAP_NANOS;
     const part = {
       containerId: container.Id,
       hasTerminal: container.Config.Tty,
       streams,
       lines: readNanos > 0n || this.#isNew ? undefined : lines,
-      sinceNanos: readNanos > sinceNanos ? readNanos : sinceNanos,
-      follow: follow && container.State.Running,
+      sinceNanos: [readNanos, sinceNanos, period.sinceNanos].reduce((a, b) => (a > b ? a : b)),
+      untilNanos: period.untilNanos,
+      follow: follow && container.State.Running && period.untilNanos === undefined,
     };
-    return EngineLog.open(this.#client, part, wake);
+    return EngineLog.open(this.#client, await withTailBeforeEnd(this.#client, part), wake);
   }
 
   #messages(lines: readonly EngineLine[]): LogMessage[] {
     const { task, nodeId } = this.#request;
     const context = { serviceId: task.serviceId, nodeId, taskId: task.id };
-    return lines.map(({ isError, timestamp, data }) => ({
+    const { untilNanos } = this.#period;
+    const own = untilNanos === undefined ? lines : lines.filter(({ timestamp }) => nanosOf(timestamp) <= untilNanos);
+    return own.map(({ isError, timestamp, data }) => ({
       context,
       timestamp,
       stream: isError ? LogStream.LOG_STREAM_STDERR : LogStream.LOG_STREAM_STDOUT,

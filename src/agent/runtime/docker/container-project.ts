@@ -20,8 +20,8 @@ export class ContainerProject {
   readonly #node: Node;
   #facts: ContainerFacts | undefined;
 
-  constructor(task: ContainerTask, node: Node, payloads: Payloads) {
-    this.files = new TaskFiles(task, node, payloads);
+  constructor(task: ContainerTask, node: Node, payloads: Payloads, stageId: () => string) {
+    this.files = new TaskFiles(task, node, payloads, stageId);
     this.#task = task;
     this.#node = node;
   }

@@ -38,6 +38,8 @@ export interface ContainerTask {
   readonly memoryLimitBytes: number;
 }
 
+export const SERVICE_ID_LABEL = "com.docker.swarm.service.id";
+
 const POLICIES: readonly ImageRequest["policy"][] = ["always", "missing", "never"];
 /** The folders of files without an absolute path. As in Docker, such a config is in the root folder. */
 const FOLDERS = { secret: SECRETS_FOLDER, config: "/" };
@@ -70,7 +72,7 @@ export function readContainerTask(task: Task, nodeId: string): ContainerTask {
       [TASK_LABEL]: task.id,
       [TASK_NAME_LABEL]: name,
       "com.docker.swarm.node.id": task.nodeId,
-      "com.docker.swarm.service.id": task.serviceId,
+      [SERVICE_ID_LABEL]: task.serviceId,
       "com.docker.swarm.service.name": task.serviceAnnotations?.name ?? "",
       [NODE_LABEL]: nodeId,
       ...(hostname && { [HOSTNAME_LABEL]: hostname }),

@@ -25,7 +25,7 @@ export async function findTarget(
 ): Promise<ToolboxTarget | undefined> {
   const found = await runningContainer(containers, taskId);
   if (!found) return undefined;
-  const ofAgent = new ContainerFiles(runDir, taskId);
+  const ofAgent = new ContainerFiles(runDir, taskId, () => containers.runs.firstTaskOf(taskId));
   const ofEngine = { "resolv.conf": found.ResolvConfPath, hosts: found.HostsPath, hostname: found.HostnamePath };
   // By itself the engine would share whatever the service has mounted at these paths, and make it writable.
   const files = Object.entries(ofEngine).map(([name, path]) => {
@@ -77,5 +77,5 @@ export class ToolboxProcesses {
 async function runningContainer(containers: EngineContainers, taskId: string): Promise<ContainerDetails | undefined> {
   const [id] = await containers.of(taskId);
   const found = id === undefined ? undefined : await containers.inspect(id).catch(ignoreGone);
-  return found?.State.Running ? found : undefined;
+  return found?.State.Running && !containers.runs.isOver(taskId) ? found : undefined;
 }

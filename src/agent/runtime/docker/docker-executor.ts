@@ -21,13 +21,16 @@ import {
   type Privilege,
 } from "../../../model/labels/spec-labels.js";
 import type { TaskSockets } from "../../../model/nodes/local-sockets.js";
+import { hasComposeMeaning } from "../../../model/stacks/compose-meaning.js";
 import { containerOf } from "../../../model/workload.js";
 import type { CallHandler } from "../../calls/call-handler.js";
 import { Semaphore } from "../../concurrency.js";
 import { anonymousVolumesOf } from "../../engine/anonymous-volumes.js";
 import { ContainerFiles, sandboxesFolder } from "../../engine/container-files.js";
+import { ContainerRuns } from "../../engine/container-runs.js";
 import { EngineClient } from "../../engine/engine-client.js";
 import { EngineContainers, tasksOf } from "../../engine/engine-containers.js";
+import { ignoreGone } from "../../engine/engine-error.js";
 import { EngineNetworks } from "../../engine/engine-networks.js";
 import { type EngineInfo, HOST_ROOT } from "../../engine/engine-types.js";
 import { EngineWatch } from "../../engine/engine-watch.js";
@@ -37,13 +40,12 @@ import { type CredentialHelper, CredentialHelpers } from "../../images/credentia
 import { EngineImages } from "../../images/engine-images.js";
 import { ImageStore } from "../../images/image-store.js";
 import { type ImageCleanUp, NodeImages } from "../../images/node-images.js";
-import { removeStage } from "../../project-files/task-files.js";
 import type { NodeVolumes } from "../../volumes/node-volumes.js";
 import { type Executor, NO_PAYLOADS, type Payloads, type RuntimeDescription } from "../contract.js";
 import type { TaskLogs } from "../task-logs.js";
 import { ContainerController, type ContainerDependencies } from "./container-controller.js";
 import { ContainerLogs } from "./container-logs.js";
-import { removeContainer } from "./container-removal.js";
+import { leaveSharedContainer, removeContainer, removeTraces } from "./container-removal.js";
 import { imagesOf, readContainerTask } from "./container-task.js";
 import { DeclaredFacts } from "./declared-facts.js";
 import { defaultRuntime, followDefaultRuntime } from "./default-runtime.js";
@@ -153,7 +155,7 @@ export class DockerExecutor implements Executor {
         this.#repair.observe(info);
         this.#fitness?.observe(info, this.#watch.backMs);
       },
-      onContainers: (containers) => this.#reportTasks(tasksOf(containers)),
+      onContainers: (containers) => this.#reportTasks(this.containers.runs.tasksIn(tasksOf(containers))),
       onRemoved: (id) => options.onRemoved?.(id),
       onOther: () => options.onOther?.(),
       log,
@@ -173,7 +175,7 @@ export class DockerExecutor implements Executor {
         log,
         info: () => this.engineInfo,
       });
-    const containers = new EngineContainers(this.#client, this.#watch, nodeId, clock);
+    const containers = new EngineContainers(this.#client, this.#watch, nodeId, clock, new ContainerRuns(stateDir, log));
     this.#deps = {
       client: this.#client,
       containers,
@@ -263,7 +265,8 @@ export class DockerExecutor implements Executor {
   async list(): Promise<readonly string[]> {
     const files = (await ContainerFiles.list(this.#options.runDir)).filter((id) => id !== PROOF_TASK);
     await this.#watch.available();
-    return [...new Set([...files, ...(await this.#deps.containers.tasks())])];
+    const { containers } = this.#deps;
+    return containers.runs.tasksIn([...files, ...(await containers.tasks()), ...containers.runs.taskIds]);
   }
 
   /**
@@ -283,15 +286,21 @@ export class DockerExecutor implements Executor {
     await this.#proof.clear();
   }
 
+  async mayBeContinued(taskId: string): Promise<boolean> {
+    const [id] = await this.containers.of(taskId);
+    const found = id === undefined ? undefined : await this.containers.inspect(id).catch(ignoreGone);
+    return found?.State.Status === "exited" && hasComposeMeaning(found.Config.Labels ?? undefined);
+  }
+
   async purge(taskId: string): Promise<void> {
     const { containers } = this.#deps;
+    const files = this.#files(taskId);
+    if (await leaveSharedContainer(this.#deps, taskId, files)) return;
     for (const id of await containers.of(taskId)) {
       await removeContainer(this.#deps, id, await anonymousVolumesOf(this.#client, id));
       await this.#deps.networks?.removeUnused();
     }
-    await removeStage(taskId);
-    await this.#options.volumes.release(taskId);
-    await this.#files(taskId).remove();
+    await removeTraces(this.#deps, taskId, files);
   }
 
   describe(): RuntimeDescription {
@@ -370,6 +379,6 @@ export class DockerExecutor implements Executor {
   }
 
   #files(taskId: string): ContainerFiles {
-    return new ContainerFiles(this.#options.runDir, taskId);
+    return new ContainerFiles(this.#options.runDir, taskId, () => this.containers.runs.firstTaskOf(taskId));
   }
 }

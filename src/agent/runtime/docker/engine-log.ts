@@ -12,6 +12,8 @@ export interface LogPart {
   readonly lines: number | undefined;
   /** Lines from before this time, in nanoseconds since 1970, are left out. */
   readonly sinceNanos: bigint;
+  /** Lines from after this time are left out. The engine counts `lines` from the end of the whole log all the same. */
+  readonly untilNanos?: bigint | undefined;
   readonly follow: boolean;
 }
 
@@ -55,7 +57,7 @@ export class EngineLog {
    * @throws EngineError
    */
   static async open(client: EngineClient, part: LogPart, wake: () => void): Promise<EngineLog> {
-    const { containerId, hasTerminal, streams, lines, sinceNanos, follow } = part;
+    const { containerId, hasTerminal, streams, lines, sinceNanos, untilNanos, follow } = part;
     const flag = (isSet: boolean) => (isSet ? "1" : undefined);
     const answer = await client.stream({
       path: `/containers/${containerId}/logs`,
@@ -66,6 +68,7 @@ export class EngineLog {
         follow: flag(follow),
         tail: lines === undefined ? "all" : String(lines),
         since: sinceNanos > 0n ? secondsText(sinceNanos) : undefined,
+        until: untilNanos === undefined ? undefined : secondsText(untilNanos),
       },
     });
     return new EngineLog(answer, hasTerminal, follow, wake);

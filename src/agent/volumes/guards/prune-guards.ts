@@ -2,6 +2,7 @@
  * Keeps volumes in use for the engine while a backup, a move or a restore has stopped their tasks, so that no prune at
  * the engine's own socket deletes them. A file lists the guards, which therefore outlast the agent and the leader.
  */
+
 import { mkdirSync, readFileSync } from "node:fs";
 import { dirname } from "node:path";
 import type { Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
@@ -9,7 +10,8 @@ import { TaskState } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { pause } from "../../../async/timeout.js";
 import { unlessMissing } from "../../../host/missing-file.js";
 import type { Log } from "../../../log/log.js";
-import { NODE_LABEL, TASK_LABEL } from "../../../model/labels/spec-labels.js";
+import { taskIdOfContainer } from "../../../model/labels/container-task.js";
+import { NODE_LABEL } from "../../../model/labels/spec-labels.js";
 import { ownerTaskId } from "../../../model/sidecars.js";
 import { hasEnded, isWanted } from "../../../model/task-states.js";
 import { jsonOf } from "../../../model/text/decode.js";
@@ -59,8 +61,8 @@ export class PruneGuards {
       if (users.length === 0) return;
       const containers = (await this.#containers()).filter((one) => users.some(({ id }) => id === taskIdOf(one)));
       const anonymous: Record<string, readonly EngineAnonymousVolume[]> = {};
-      for (const { Id: id, Labels: labels } of containers) {
-        const taskId = labels?.[TASK_LABEL];
+      for (const { Id: id, Labels: labels, Names: names } of containers) {
+        const taskId = taskIdOfContainer(labels, names?.[0]);
         if (taskId) anonymous[taskId] = await anonymousVolumesOf(client, id);
       }
       const unnamed = Object.values(anonymous).flatMap((volumes) => volumes.map(({ name }) => name));
@@ -223,6 +225,6 @@ function namesOf(task: Task): readonly string[] {
   return volumeUses(task).map(({ name }) => name);
 }
 
-function taskIdOf({ Labels: labels }: ContainerUse): string {
-  return labels?.[TASK_LABEL] ?? heldTaskId(labels ?? {}) ?? "";
+function taskIdOf({ Labels: labels, Names: names }: ContainerUse): string {
+  return taskIdOfContainer(labels, names?.[0]) ?? heldTaskId(labels ?? {}) ?? "";
 }

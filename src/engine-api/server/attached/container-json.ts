@@ -2,9 +2,11 @@
  * Adds the cluster's networks and the ports that tswarm publishes to the engine's JSON of containers, those of tasks and standalone ones. The engine
  * knows only its own networks. This module is pure.
  */
+
 import { createHash } from "node:crypto";
 import type { AttachedContainer, AttachedNetwork, AttachedPort } from "../../../api/generated/tswarm/v1/attachment.js";
 import type { GatewayInterface, TaskNetworks } from "../../../api/generated/tswarm/v1/local_networks.js";
+import { taskIdOfContainer } from "../../../model/labels/container-task.js";
 import { NODE_LABEL } from "../../../model/labels/spec-labels.js";
 
 export type Fields = Readonly<Record<string, unknown>>;
@@ -72,9 +74,12 @@ const PLAIN_ALIASES_SINCE = 45;
 /** From this minor version on, `NetworkSettings` does not repeat the settings of the network `bridge`. */
 const ONLY_NETWORKS_SINCE = 52;
 
-/** Returns the id of the task of tswarm that these labels name; "" for other containers. */
-export function taskIdOf(labels: Labels): string {
-  return (labels?.[NODE_LABEL] && labels["com.docker.swarm.task.id"]) || "";
+/**
+ * Returns the id of the task of tswarm that a container runs; "" for other containers.
+ * @param name without it, the result is the task for which the container was created
+ */
+export function taskIdOf(labels: Labels, name?: string): string {
+  return (labels?.[NODE_LABEL] && taskIdOfContainer(labels, name)) || "";
 }
 
 /** Returns an id that looks like Docker's for the endpoint of a task, an attachment or a node. */

@@ -41,7 +41,8 @@ export function viewRoutes({ engine }: Backends, node: NodeNetworks): readonly S
         const inspected = await inspect(call, call.query.toString());
         if (!inspected) return TO_ENGINE;
         const found = asUnderCompose(inspected);
-        const taskId = taskIdOf(found.Config.Labels);
+        const firstTaskId = taskIdOf(found.Config.Labels);
+        const taskId = taskIdOf(found.Config.Labels, inspected.Name);
         const isOwn = found.HostConfig.Runtime === OCI_RUNTIME;
         const [standalone, tasks, Runtime] = await Promise.all([
           node.standalone(),
@@ -50,8 +51,8 @@ export function viewRoutes({ engine }: Backends, node: NodeNetworks): readonly S
         ]);
         const networking = (await networkingFinder(standalone, tasks))(found, taskId);
         const shown = networking ? containerToJson(found, networking, call.version) : found;
-        const HostConfig = { ...withoutAgentMounts(shown.HostConfig, taskId), Runtime };
-        return { status: 200, body: { ...withoutAgentMounts(shown, taskId), HostConfig } };
+        const HostConfig = { ...withoutAgentMounts(shown.HostConfig, firstTaskId), Runtime };
+        return { status: 200, body: { ...withoutAgentMounts(shown, firstTaskId), HostConfig } };
       },
     },
     {
@@ -62,7 +63,7 @@ export function viewRoutes({ engine }: Backends, node: NodeNetworks): readonly S
         if (standalone.length + tasks.length === 0) return TO_ENGINE;
         const { listed, select } = await list(call);
         const find = await networkingFinder(standalone, tasks);
-        const all = listed.map((one) => ({ one, networking: find(one, taskIdOf(one.Labels)) }));
+        const all = listed.map((one) => ({ one, networking: find(one, taskIdOf(one.Labels, one.Names[0])) }));
         const ids = all.filter(({ one, networking }) => networking && isUp(one)).map(({ one }) => one.Id);
         const exposed = await facts.exposedPorts(ids);
         const shown = all.map(({ one, networking }) => {

@@ -65,7 +65,7 @@ export class NodeNetworks {
       .catch(noAnswer);
     const byId = new Map(tasks.map(({ taskId, container }) => [taskId, container!]));
     return (running ?? []).flatMap(({ Id, Names, Labels, HostConfig }) => {
-      const container = HostConfig.NetworkMode === "none" ? byId.get(taskIdOf(Labels)) : undefined;
+      const container = HostConfig.NetworkMode === "none" ? byId.get(taskIdOf(Labels, Names[0])) : undefined;
       return container ? { ...container, containerId: Id, name: Names[0]?.slice(1) ?? container.name } : [];
     });
   }

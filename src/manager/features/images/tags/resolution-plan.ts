@@ -16,7 +16,7 @@ import { PULL_LABEL } from "../../../../model/labels/spec-labels.js";
 import { containerMeaning } from "../../../../model/task-meaning.js";
 import { containerOf } from "../../../../model/workload.js";
 
-export type ResolveOptions = Pick<ServiceWrite, "resolve" | "restoredSpecVersion"> & {
+export type ResolveOptions = Pick<ServiceWrite, "resolve" | "restoredSpecVersion" | "isRestart"> & {
   readonly restoredSpec?: ServiceSpec | undefined;
 };
 
@@ -71,7 +71,8 @@ export function planResolution(
   const known = before && policy === (before.labels[PULL_LABEL] ?? "") ? namedImages(before) : [];
   // A client that does not know the counter sends 0.
   const force = written.task?.forceUpdate ?? 0;
-  const isForced = force !== 0 && force !== stored?.spec?.task?.forceUpdate;
+  const keepsImages = options.isRestart && options.resolve === ResolveImages.NEVER;
+  const isForced = !keepsImages && force !== 0 && force !== stored?.spec?.task?.forceUpdate;
   for (const text of namedImages(container)) {
     const image = parseImage(text);
     if (!image || image.digest !== undefined) continue;

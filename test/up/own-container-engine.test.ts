@@ -1,0 +1,82 @@
+/** A project's replicas start again in their own containers, with real engines on two hosts. */
+import { execFileSync } from "node:child_process";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import test from "ava";
+import { makeImage } from "../../scripts/fabric/image.js";
+import { splitWords } from "../../src/model/text/split-words.js";
+import { start } from "../cli/run.js";
+import { sharedCluster } from "../cluster/shared-cluster.js";
+
+const HOSTS = ["host1", "host2"];
+const withCluster = sharedCluster("oc", { hosts: HOSTS, engines: {}, timeoutMs: 400_000 });
+
+/** Each start adds a row to a file outside of any volume, and prints how many there are. */
+const PROGRAM = `trap 'echo bye; exit 0' TERM; cat /greeting /run/secrets/key | xargs >>/rows; echo start $$(wc -l </rows); sleep 1000 & wait`;
+const WEB = {
+  image: "own:1",
+  command: ["sh", "-c", PROGRAM],
+  restart: "always",
+  volumes: ["./greeting:/greeting:ro"],
+  secrets: ["key"],
+  healthcheck: { test: ["CMD", "true"], interval: "1s" },
+  deploy: { update_config: { order: "start-first", monitor: "0s" }, restart_policy: { delay: "0s" } },
+};
+
+test.serial("a replica keeps its container until its service is changed or forced", async (t) => {
+  await withCluster(t, async (cluster) => {
+    await cluster.engines.load(makeImage({ tags: ["own:1"] }));
+    const write = (name: string, text: string) => writeFileSync(join(cluster.directory, name), text);
+    write("compose.yaml", JSON.stringify({ name: "own", services: { web: WEB }, secrets: { key: { file: "./key" } } }));
+    write("greeting", "hi\n");
+    write("key", "secret\n");
+    const run = (line: string) =>
+      start(["-s", cluster.socket, ...splitWords(line)!], {}, { cwd: cluster.directory }).outcome;
+    const tsctl = async (line: string) => {
+      const { status, stdout, stderr } = await run(line);
+      t.is(status, 0, `${line}: ${stderr}`);
+      return stdout;
+    };
+    const docker = (host: string, ...words: string[]) =>
+      execFileSync("docker", words, { env: cluster.engines.clientEnvironment(host), encoding: "utf8" }).trim();
+    const containers = (...flags: string[]) =>
+      HOSTS.flatMap((host) => {
+        const ids = docker(host, "ps", "-q", ...flags, "--filter", "label=com.docker.swarm.service.name=own_web");
+        return ids === "" ? [] : ids.split("\n").map((id) => ({ host, id }));
+      });
+    const hasRows = async (count: number) => (await run("exec web cat /rows")).stdout === "hi secret\n".repeat(count);
+
+    await tsctl("up --resolve-image never --verify 0s");
+    const first = containers();
+    const { host, id } = first[0]!;
+    await tsctl("restart --verify 0s");
+    docker(host, "kill", id);
+    await cluster.until("the replica is back after its crash", () => hasRows(3));
+    t.is(await tsctl("logs --no-log-prefix"), "start 1\nbye\nstart 2\nstart 3\n");
+    t.is(await tsctl("logs --no-log-prefix -n 1"), "bye\nstart 2\nstart 3\n");
+
+    // Only the last task stays in the history, and the first, for which the container was made, is gone.
+    await tsctl("cluster update --task-history-limit 1");
+    await tsctl("stop");
+    await cluster.stopDaemon(host);
+    await cluster.startDaemon(host);
+    const areReady = () => cluster.outcome(["node", "ls"]).stdout.match(/Ready.*docker/g)?.length === HOSTS.length;
+    await cluster.until("both nodes run containers", areReady);
+    await tsctl("start --verify 0s");
+    t.true(await hasRows(4));
+    t.deepEqual(containers("-a"), first);
+    t.is(
+      docker(host, "ps", "--format", "{{.Names}}", "--filter", `id=${id}`),
+      `own_web.1.${(await tsctl("ps -q")).trim()}`,
+    );
+    t.is(await tsctl("exec web cat /etc/hostname"), `${id}\n`);
+
+    await tsctl("up --resolve-image never --verify 0s --force-recreate");
+    t.true(await hasRows(1));
+    await cluster.until("the old container is gone", () => containers("-a").every((one) => one.id !== id));
+    await tsctl("service restart --verify 0s own_web");
+    t.true(await hasRows(2));
+    await tsctl("down");
+    await cluster.until("no container is left", () => containers("-a").length === 0);
+  });
+});
