@@ -74,8 +74,10 @@ test.serial("a replica keeps its container until its service is changed or force
     await tsctl("up --resolve-image never --verify 0s --force-recreate");
     t.true(await hasRows(1));
     await cluster.until("the old container is gone", () => containers("-a").every((one) => one.id !== id));
-    await tsctl("service restart --verify 0s own_web");
-    t.true(await hasRows(2));
+    write("greeting", "hello\n");
+    await tsctl("stop");
+    await tsctl("up --resolve-image never --verify 0s");
+    t.is(await tsctl("exec web cat /rows"), "hi secret\nhello secret\n");
     await tsctl("down");
     await cluster.until("no container is left", () => containers("-a").length === 0);
   });

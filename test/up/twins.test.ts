@@ -9,7 +9,7 @@ import { until } from "../../scripts/fabric/poll.js";
 import { sharedCluster } from "../cluster/shared-cluster.js";
 import { seedsIn } from "../seed-ranges.js";
 import { FIRST_EDITS, PLACES, projectImages, SERVICES } from "./twins/project.js";
-import { ALL_FILES, type Command, drawStory, type PowerCut } from "./twins/story.js";
+import { ALL_FILES, type Command, type Crash, drawStory, type PowerCut } from "./twins/story.js";
 import { type Served, Twin } from "./twins/twin.js";
 
 const HOSTS = ["host1", "host2"];
@@ -17,6 +17,9 @@ const withCluster = sharedCluster("tw", { hosts: HOSTS, clients: ["client"], eng
 
 /** Compose, and `tsctl start`, end before the programs listen. */
 const SETTLING = { limitMs: 90_000, intervalMs: 250 };
+
+/** The row that is written before a takeover. */
+const TAKEN_ROW = "old";
 
 interface Play {
   readonly t: ExecutionContext;
@@ -36,7 +39,9 @@ function faultsOf(ours: Served, theirs: Served, explained: ReadonlySet<string>):
     }
     // The missing version tells of a service that does not answer.
     if (our === undefined || !their) return [];
-    const lost = their.split(" ").filter((row) => !our.split(" ").includes(row));
+    // A takeover creates new containers.
+    const expected = their.split(" ").filter((row) => row !== TAKEN_ROW || !name.endsWith("-container"));
+    const lost = expected.filter((row) => !our.split(" ").includes(row));
     return lost.map((row) => `${name} has lost ${row}`);
   });
 }
@@ -85,6 +90,12 @@ async function runCommand(play: Play, { edits, line, refusal }: Command): Promis
   for (const name of (await theirs.served()).keys()) explained.add(name);
 }
 
+async function crash({ t, ours, theirs }: Play, { crashes: service }: Crash): Promise<void> {
+  t.log(`a crash of ${service}`);
+  for (const twin of [ours, theirs]) await twin.visit(service, "crash");
+  await until("Compose has restarted it", async () => (await theirs.served()).has(`${service}-version`), SETTLING);
+}
+
 async function cutPower({ t, cluster, ours, theirs }: Play, { hosts }: PowerCut): Promise<void> {
   t.log(`a power cut of ${hosts.join(" and ")}`);
   // The caches may be on different hosts, and neither twin can keep what is only in memory.
@@ -115,13 +126,14 @@ for (const seed of seedsIn("TWIN_SEEDS", "1-2")) {
           twin.write(FIRST_EDITS);
           t.false((await twin.compose(first.line)).hasFailed);
         }
-        await compare(play, "old");
+        await compare(play, TAKEN_ROW);
         const takeover = await ours.tsctl(`${first.line} --take-over`);
         t.false(takeover.hasFailed, takeover.text);
       }
       for (const [index, step] of [first, ...drawStory(seed)].entries()) {
         t.timeout(1_200_000);
         if ("hosts" in step) await cutPower(play, step);
+        else if ("crashes" in step) await crash(play, step);
         else await runCommand(play, step);
         await compare(play, `row${index}`);
       }

@@ -93,6 +93,14 @@ export function markOutdatedFiles(task: Task, { specVersion }: Service): Task {
   return { ...task, annotations: { name: "", indices: [], ...task.annotations, labels } };
 }
 
+/** Returns what is left of a container's specification whatever its project's files contain. It is only for comparisons. */
+export function withoutFileContents(container: ContainerSpec): ContainerSpec {
+  const { [FILE_EDITS_LABEL]: _, ...labels } = container.labels;
+  const places = projectMounts(container).map(({ target, subpath = "" }) => ({ target, subpath }));
+  const secrets = container.secrets.filter((one) => !isProjectPart(one));
+  return { ...container, labels: { ...labels, ...projectFilesLabel(places) }, secrets };
+}
+
 /** Returns the target of the secret with one part of an archive. @param archive an id without a slash */
 export function partTarget(archive: string, key: string): string {
   return `${PARTS_FOLDER}${archive}/${key}`;

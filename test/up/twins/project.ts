@@ -12,7 +12,7 @@ const ROW_FILES: Readonly<Record<Service, Readonly<Record<string, string>>>> = {
 };
 export const PLACES: readonly string[] = SERVICES.flatMap((service) => Object.keys(ROW_FILES[service]));
 
-const SERVE = "httpd -f -p 80 -h /www & wait";
+const SERVE = "httpd -f -p 80 -h /www & wait $!";
 const SAVE = "cp /tmp/rows /data/dump";
 const COMMANDS: Readonly<Record<Service, string>> = {
   web: `trap 'exit 0' TERM; ${SERVE}`,
@@ -30,7 +30,7 @@ const cgi = (...lines: readonly string[]): string => ["#!/bin/sh", "echo", ...li
 
 /**
  * Returns the images. `/cgi-bin/state` prints a line with a name and a value for each setting and place of rows.
- * `/cgi-bin/add?ROW` adds a row to each place, and `/cgi-bin/save` writes the cache to its disk.
+ * `/cgi-bin/add?ROW` adds a row to each place, `/cgi-bin/save` writes the cache to its disk, and `/cgi-bin/crash` ends the container.
  */
 export function projectImages(): Buffer {
   const imageOf = (service: Service, version: number) => {
@@ -44,6 +44,7 @@ export function projectImages(): Buffer {
       "www/cgi-bin/state": cgi(...state.map((line) => `echo "${line}"`)),
       "www/cgi-bin/add": cgi(...places.map(([, file]) => `echo "$QUERY_STRING" >>${file}`)),
       "www/cgi-bin/save": cgi(SAVE),
+      "www/cgi-bin/crash": cgi(SAVE, "killall -KILL httpd"),
     };
     const config = { Cmd: ["sh", "-c", COMMANDS[service]], Volumes: VOLUMES[service] };
     return { tags: [`twin-${service}:${version}`], files, config };

@@ -1,6 +1,6 @@
 /** Draws the habits of somebody who runs a project with Compose. The module is pure. */
 import { randomNumbers } from "../../random-numbers.js";
-import { type Edits, FIRST_EDITS, SERVICES } from "./project.js";
+import { type Edits, FIRST_EDITS, SERVICES, type Service } from "./project.js";
 
 export const ALL_FILES = "-f compose.yaml -f compose.prod.yaml";
 
@@ -17,7 +17,11 @@ export interface PowerCut {
   readonly hosts: readonly string[];
 }
 
-export type Step = Command | PowerCut;
+export interface Crash {
+  readonly crashes: Service;
+}
+
+export type Step = Command | PowerCut | Crash;
 
 interface Situation {
   readonly edits: Edits;
@@ -55,6 +59,7 @@ const HABITS: readonly ((situation: Situation) => readonly Step[])[] = [
     { edits, line: "up -d", refusal: /-f compose\.prod\.yaml/ },
     up(edits),
   ],
+  ({ pick }) => [{ crashes: pick(SERVICES) }],
   ({ pick }) => [{ hosts: pick([["host1"], ["host2"], ["host1", "host2"]]) }],
 ];
 

@@ -1,7 +1,10 @@
 /** Decides whether a task of a project starts in the container of an earlier one. The functions are pure. */
+
 import type { Task } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { TaskSpec } from "../../../../api/generated/docker/swarmkit/v1/specs.js";
+import { withoutFileContents } from "../../../../model/stacks/project-files.js";
 import { hasFailed } from "../../../../model/task-states.js";
+import { containerOf } from "../../../../model/workload.js";
 import { haveSameSpec, withoutPull } from "../../../orchestrator/dirty.js";
 import type { FormerNode } from "../../../orchestrator/task-hooks.js";
 import { evictionReason } from "../../../task-rules/eviction.js";
@@ -60,6 +63,9 @@ function includes({ first, last }: Restarts, value: number): boolean {
   return first <= value && value <= last;
 }
 
+/** As under Compose, an edit of a mounted file is no change of the container. */
 function ofContainer(spec: TaskSpec): TaskSpec {
-  return { ...withoutPull(spec), placement: undefined, forceUpdate: 0 };
+  const container = containerOf(withoutPull(spec));
+  const runtime = container ? ({ $case: "container", value: withoutFileContents(container) } as const) : spec.runtime;
+  return { ...spec, runtime, placement: undefined, forceUpdate: 0 };
 }
