@@ -8,6 +8,8 @@ const SLEW_RATE = 0.8;
  * much is written at once. The value covers a burst of 20,000 transactions.
  */
 const TIMESTAMP_TOLERANCE_MS = 20;
+/** The host's clock counts whole milliseconds, so it may show this much more than has passed. */
+const RESOLUTION_MS = 1;
 
 /**
  * The clock for the timestamps of the cluster's objects, and for everything that is measured by these timestamps. It never goes back, whichever
@@ -19,6 +21,7 @@ export class ClusterClock implements Clock {
   readonly #stampedMs: () => number;
   /** The time of this manager's clock when it was last read. */
   #ownMs: number;
+  #steadyMs: number;
   #nowMs = 0;
 
   /**
@@ -30,13 +33,17 @@ export class ClusterClock implements Clock {
     this.#clock = clock;
     this.#stampedMs = stampedMs;
     this.#ownMs = clock.now();
+    this.#steadyMs = clock.steady();
   }
 
   /** Returns the time in milliseconds since 1970. */
   now(): number {
     const ownMs = this.#clock.now();
-    const passedMs = Math.max(0, ownMs - this.#ownMs);
+    const steadyMs = this.#clock.steady();
+    // A clock that is set, in either direction, lets no time pass.
+    const passedMs = Math.max(0, Math.min(ownMs - this.#ownMs, steadyMs - this.#steadyMs + RESOLUTION_MS));
     this.#ownMs = ownMs;
+    this.#steadyMs = steadyMs;
     this.#nowMs = Math.max(ownMs, this.#nowMs + passedMs * SLEW_RATE, this.#stampedMs() - TIMESTAMP_TOLERANCE_MS);
     return this.#nowMs;
   }

@@ -5,14 +5,18 @@ import { MemoryProposer } from "../../src/store/proposer.js";
 import { Store } from "../../src/store/store.js";
 import { ManualClock } from "../manager/manual-clock.js";
 
+const HOUR_MS = 3_600_000;
+
 /** Builds a cluster clock whose local time and latest stamped time the test sets. */
 function bed() {
   let ownMs = 1000;
+  let steadyMs = 0;
   let stampedMs = 0;
-  const clock = new ClusterClock({ ...systemClock, now: () => ownMs }, () => stampedMs);
+  const clock = new ClusterClock({ ...systemClock, now: () => ownMs, steady: () => steadyMs }, () => stampedMs);
   return {
     now: () => clock.now(),
     set: (ms: number) => {
+      steadyMs += Math.max(0, ms - ownMs);
       ownMs = ms;
     },
     stamp: (ms: number) => {
@@ -50,6 +54,30 @@ test("setting the local clock back neither reverses nor stops the cluster clock"
   t.is(now(), 10_000);
   set(100);
   t.is(now(), 10_080);
+});
+
+test("a local clock that is six hours slow for three seconds leaves the cluster clock right", (t) => {
+  const local = new ManualClock();
+  const clock = new ClusterClock(local, () => 0);
+  const beforeMs = clock.now();
+  local.shift(-6 * HOUR_MS);
+  t.is(clock.now(), beforeMs);
+  local.advance(3000);
+  t.is(clock.now(), beforeMs + 2400);
+  local.shift(6 * HOUR_MS);
+  t.is(clock.now(), beforeMs + 3000);
+});
+
+test("a slow local clock that is corrected in steps never pushes the cluster clock ahead", (t) => {
+  const local = new ManualClock();
+  const rightMs = local.now();
+  local.shift(-6 * HOUR_MS);
+  const clock = new ClusterClock(local, () => rightMs);
+  for (let step = 0; step < 6; step++) {
+    t.true(clock.now() <= rightMs);
+    local.shift(HOUR_MS);
+  }
+  t.is(clock.now(), rightMs);
 });
 
 test("the store takes its timestamps from the cluster clock", async (t) => {
