@@ -69,19 +69,66 @@ test("a label that fails to restrict access is refused in one line", async (t) =
   }
 });
 
-test("labels of networks, nodes and secrets are warned of", async (t) => {
+test("a label of a service is refused on a network, a node, a secret and a config", async (t) => {
   const tsctl = userOf(await TestCluster.start(t, 1));
   for (const line of [
     "network create -l tswarm.rebalance=auto back",
     `node update --label-add tswarm.rebalance=auto ${nodeId(1)}`,
     `secret create -l tswarm.rebalance=auto key ${fileWith(t, "secret")}`,
+    `config create -l tswarm.rebalance=auto site ${fileWith(t, "config")}`,
+  ]) {
+    const { status, stderr } = await tsctl(line);
+    t.is(status, 1, line);
+    t.regex(oneLine(stderr), new RegExp(`^tsctl: .*label tswarm.rebalance has no effect on a ${line.split(" ")[0]}; `));
+  }
+  t.deepEqual(await causes(tsctl), []);
+});
+
+test("a misplaced label is refused for every client, before the first change", async (t) => {
+  const tsctl = userOf(await TestCluster.start(t, 0));
+  const file = fileWith(t, `services: { db: { image: "${IMAGE}", labels: { tswarm.backup.schedule: "@daily" } } }`);
+  for (const line of [
+    `stack deploy -d -c ${file} shop`,
+    `up -d -f ${file} -p shop`,
+    `service create -d --container-label tswarm.backup.schedule=@daily --image ${IMAGE}`,
+  ]) {
+    const { status, stderr } = await tsctl(line);
+    t.is(status, 1, line);
+    t.true(oneLine(stderr).endsWith(`${MISPLACED}\n`), stderr);
+  }
+  t.is((await tsctl("service ls -q")).stdout + (await tsctl("network ls -q --filter name=shop")).stdout, "");
+  const { user } = await startApi(t);
+  const ContainerSpec = { Image: IMAGE, Labels: { "tswarm.backup.schedule": "@daily" } };
+  t.like(await user.ask("POST /services/create", { body: { Name: "db", TaskTemplate: { ContainerSpec } } }), {
+    status: 400,
+    body: `rpc error: code = InvalidArgument desc = ${MISPLACED}`,
+  });
+});
+
+test("a service that has a misplaced label can be scaled, corrected, returned to it and removed", async (t) => {
+  const cluster = await TestCluster.start(t, 0);
+  const tsctl = userOf(cluster);
+  const id = (await tsctl("service create -d --name db --replicas 0 -- true")).stdout.trim();
+  const labels = { "com.tswarm.pull": "always" };
+  await storeUnchecked(cluster, id, labels);
+  t.is((await causes(tsctl)).length, 1);
+  for (const line of ["scale -d db=1", "scale -d db=0", "update -d --label-rm com.tswarm.pull db"])
+    t.is((await tsctl(`service ${line}`)).status, 0, line);
+  // An undo writes the previous labels as an update.
+  await cluster.updateService(id, (spec) => ({ ...spec, annotations: { ...spec.annotations!, labels } }));
+  t.is((await tsctl("service rm db")).status, 0);
+});
+
+test("unknown labels of networks, nodes and secrets are warned of", async (t) => {
+  const tsctl = userOf(await TestCluster.start(t, 1));
+  for (const line of [
+    "network create -l tswarm.colour=red back",
+    `node update --label-add tswarm.colour=red ${nodeId(1)}`,
+    `secret create -l tswarm.colour=red key ${fileWith(t, "secret")}`,
   ]) {
     const { status, stderr } = await tsctl(line);
     t.is(status, 0, line);
-    t.regex(
-      oneLine(stderr),
-      new RegExp(`^tsctl: warning: label tswarm.rebalance has no effect on a ${line.split(" ")[0]}; `),
-    );
+    t.regex(oneLine(stderr), /^tsctl: warning: label tswarm.colour is unknown; /);
   }
   t.is((await causes(tsctl)).length, 2);
   t.regex((await tsctl(`why ${nodeId(1)}`)).stdout, /one of its labels is ignored/i);
@@ -106,8 +153,9 @@ test("--strict fails on any warning, before the first change", async (t) => {
   const tsctl = userOf(await TestCluster.start(t, 0));
   const compose = (keys: string): string =>
     fileWith(t, `services:\n  db: { image: "${IMAGE}", deploy: { replicas: 0 }, ${keys} }`);
-  const wrong = compose("labels: { tswarm.backup.schedule: '@daily' }");
-  const warning = `tsctl: warning: service db: ${MISPLACED}\n`;
+  const wrong = compose("labels: { tswarm.pull: always }");
+  const cause = "label tswarm.pull is unknown; did you mean com.tswarm.pull?";
+  const warning = `tsctl: warning: service db: ${cause}\n`;
   const deploy = (flags: string): Promise<Outcome> => tsctl(`stack deploy -dq --resolve-image never ${flags} shop`);
   const failure = (outcome: string): string => `${warning}tsctl: ${outcome}: --strict fails on the warning above\n`;
 
@@ -123,7 +171,7 @@ test("--strict fails on any warning, before the first change", async (t) => {
   t.is((await tsctl("service ls -q")).stdout, "");
 
   t.like(withOneLine(await deploy(`-c ${wrong}`)), { status: 0, stderr: warning });
-  t.deepEqual(await causes(tsctl), [MISPLACED]);
+  t.deepEqual(await causes(tsctl), [cause]);
   t.is((await deploy(`--strict -c ${wrong}`)).status, 1, "a pipeline does not pass at its second try");
   t.like(await deploy(`--strict -c ${compose("ports: ['127.0.0.1:5432:5432']")}`), { status: 0, stderr: "" });
   t.deepEqual(await causes(tsctl), []);
@@ -152,12 +200,12 @@ configs: { site: { content: text, labels: { tswarm.colour: red } } }`,
 
 test("the Engine API returns the warnings", async (t) => {
   const { user } = await startApi(t);
-  const ContainerSpec = { Image: IMAGE, Labels: { "tswarm.backup.schedule": "@daily" } };
+  const ContainerSpec = { Image: IMAGE };
   const Labels = { "tswarm.pre_start": "migrate" };
   const body = { Name: "db", Labels, Mode: { Replicated: { Replicas: 0 } }, TaskTemplate: { ContainerSpec } };
   t.like(await user.ask("POST /services/create", { body }), {
     status: 201,
-    body: { Warnings: [MISSPELLED, MISPLACED] },
+    body: { Warnings: [MISSPELLED] },
   });
   const network = await user.ask("POST /networks/create", { body: { Name: "back", Driver: "overlay", Labels } });
   t.regex((network.body as { Warning: string }).Warning, /^label tswarm.pre_start is unknown/);

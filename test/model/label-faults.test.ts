@@ -34,15 +34,15 @@ const ON_SERVICE = "on the service \\(--label, or deploy.labels in Compose\\)";
 const ON_CONTAINER = "on the container \\(--container-label, or labels outside of deploy in Compose\\)";
 
 const WRONG_NAMES: readonly (readonly [LabelPlace, name: string, "warned" | "refused", ending: string])[] = [
-  ["container", "tswarm.backup.schedule", "warned", `has no effect on a container; set it ${ON_SERVICE}`],
-  ["container", "tswarm.pre-start", "warned", ON_SERVICE],
-  ["container", "tswarm.schedule", "warned", ON_SERVICE],
-  ["mount", "tswarm.at-most-one", "warned", `has no effect on a mount; set it ${ON_SERVICE}`],
-  ["volume", "tswarm.backup.schedule", "warned", ON_SERVICE],
-  ["network", "tswarm.http.host", "warned", ON_SERVICE],
-  ["node", "tswarm.placement.strategy", "warned", ON_SERVICE],
-  ["service", "com.tswarm.privileged", "warned", ON_CONTAINER],
-  ["service", "tswarm.load-balancer", "warned", "set it on the cluster"],
+  ["container", "tswarm.backup.schedule", "refused", `has no effect on a container; set it ${ON_SERVICE}`],
+  ["container", "tswarm.pre-start", "refused", ON_SERVICE],
+  ["container", "tswarm.schedule", "refused", ON_SERVICE],
+  ["mount", "tswarm.at-most-one", "refused", `has no effect on a mount; set it ${ON_SERVICE}`],
+  ["volume", "tswarm.backup.schedule", "refused", ON_SERVICE],
+  ["network", "tswarm.http.host", "refused", ON_SERVICE],
+  ["node", "tswarm.placement.strategy", "refused", ON_SERVICE],
+  ["service", "com.tswarm.privileged", "refused", ON_CONTAINER],
+  ["service", "tswarm.load-balancer", "refused", "set it on the cluster"],
   ["service", "tswarm.pre_start", "warned", "is unknown; did you mean tswarm.pre-start\\?"],
   ["service", "tswarm.at-most-once", "warned", "did you mean tswarm.at-most-one\\?"],
   ["service", "com.tswarm.backup.schedule", "warned", "did you mean tswarm.backup.schedule\\?"],
@@ -140,7 +140,7 @@ test("a copy of a label on the container is harmless while the service has the s
   const both: readonly PlacedLabel[] = [copy, ["service", "tswarm.schedule", "@daily"]];
   t.deepEqual(labelFaults(both), []);
   t.is(labelFaults([copy, ["service", "tswarm.schedule", "@hourly"]]).length, 1);
-  t.is(labelFaults([copy], both).length, 1, "the change that removes the service's label is warned of");
+  t.is(labelFaults([copy], both).length, 1, "the change that removes the service's label is refused");
 });
 
 test("a switch takes no word that could be read as its opposite", (t) => {

@@ -2,8 +2,9 @@
 import { status } from "@grpc/grpc-js";
 import { type NodeVolume, VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
 import { timestampOf } from "../../api/time.js";
+import { labelFaults, labelsAt } from "../../model/labels/label-faults.js";
 import { hostAccessRefusal, volumeHostAccess } from "../../model/privileges/host-access.js";
-import { failedPrecondition, StatusError } from "../../rpc/status-error.js";
+import { failedPrecondition, invalidArgument, StatusError } from "../../rpc/status-error.js";
 import { type CallHandler, unaryHandler } from "../calls/call-handler.js";
 import { type Volume, VolumeError, type VolumeProblem } from "./contract.js";
 import { copyIds } from "./copy-ids.js";
@@ -31,6 +32,8 @@ export function volumeAccess(volumes: NodeVolumes, noHostAccess = false, listene
   const { create, list, remove } = VolumeAccessService;
   return [
     unaryHandler(create, async ({ name, driver, options, labels }) => {
+      const refused = labelFaults(labelsAt("volume", labels)).find(({ isRefused }) => isRefused);
+      if (refused) throw invalidArgument(refused.text);
       const access = noHostAccess ? volumeHostAccess(driver, options) : undefined;
       if (access !== undefined) throw failedPrecondition(hostAccessRefusal(access));
       return { volume: toNodeVolume(await withStatusErrors(volumes.create({ name, driver, options, labels }))) };

@@ -1,10 +1,8 @@
 import { type NodeVolume, VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
-import { isBackupLabel } from "../../model/backups/labels.js";
 import { labelWarnings } from "../../model/labels/label-faults.js";
 import { findNode, nodeName, SELF } from "../../operations/objects.js";
 import { listPins } from "../../operations/volumes/pins.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
-import { UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
 import { printJson } from "../render/list.js";
@@ -25,12 +23,6 @@ const createVolume: Action = async (invocation) => {
     options: parseLabels(flags.texts("--opt"), "--opt"),
     labels: parseLabels(flags.texts("--label"), "--label"),
   };
-  const ignored = Object.keys(draft.labels).find(isBackupLabel);
-  if (ignored !== undefined) {
-    throw new UsageError(
-      `--label: ${ignored} has no effect when it is set with "tsctl volume create", so the volume was not created; set the label on the service that uses the volume instead, either as a service label or with volume-label in its --mount`,
-    );
-  }
   const wanted = flags.value("--node", nonEmpty);
   const connection = await invocation.connect();
   const node = await findNode(connection, wanted ?? SELF);

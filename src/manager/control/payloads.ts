@@ -9,6 +9,7 @@ import type {
   CompareSecretResponse,
 } from "../../api/generated/tswarm/v1/planner.js";
 import { attempt } from "../../async/attempt.js";
+import { labelsAt } from "../../model/labels/label-faults.js";
 import { ArchiveError, fileFingerprints, unpackFiles } from "../../model/stacks/project-files-archive.js";
 import { isUpdating } from "../../model/updates/last-converged.js";
 import { invalidArgument, notFound } from "../../rpc/status-error.js";
@@ -22,6 +23,7 @@ import { atVersion, type ControlContext } from "./context.js";
 import { type CommonFilters, fitsPayloadFilters, namedBySpec } from "./filter.js";
 import type { ControlHooks } from "./hooks.js";
 import { checkId } from "./validation/name.js";
+import { checkLabels } from "./validation/service-labels.js";
 
 type Spec<K extends "secret" | "config"> = NonNullable<ObjectTypes[K]["spec"]>;
 
@@ -99,6 +101,7 @@ export class Payloads<K extends "secret" | "config"> {
       if (isOther || annotations?.name !== spec.annotations?.name) {
         throw invalidArgument("only updates to Labels are allowed");
       }
+      checkLabels(labelsAt(kind, annotations?.labels), labelsAt(kind, spec.annotations?.labels));
       const labelled = { ...spec.annotations!, labels: annotations?.labels ?? {} };
       tx.update(kind, { ...atVersion(before, version), spec: { ...spec, annotations: labelled } });
     }, cause);

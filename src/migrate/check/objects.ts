@@ -92,7 +92,7 @@ function ofNetwork(network: Network): readonly Remark[] {
   if (!spec || predefinedNetwork(network)) return [];
   // What Docker has allocated counts, not how it was asked for.
   const configs = ipam?.configs.length ? ipam.configs : (spec.ipam?.configs ?? []);
-  const error = failureOf(() => checkNetworkSpec({ ...spec, ipam: { driver: spec.ipam?.driver, configs } }));
+  const error = failureOf(() => checkNetworkSpec({ ...spec, ipam: { driver: spec.ipam?.driver, configs } }, true));
   const remedy = spec.ingress
     ? "remove the network, and create it again"
     : "move the services to another network, and remove this network";

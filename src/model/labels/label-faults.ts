@@ -15,6 +15,8 @@ export interface LabelFault {
   readonly isRefused: boolean;
   /** Whether a label that is unknown or misplaced was meant to restrict access. */
   readonly restrictsAccess?: boolean;
+  /** Set for a label that is known, restricts no access, and has no effect in its place. Earlier releases only warned of it. */
+  readonly isMisplaced?: boolean;
   /** The mistakes that tsctl refuses itself, since a Docker leader would accept them. */
   readonly mistake?: "pasted-name" | "invented-restriction" | "netmask";
 }
@@ -128,14 +130,13 @@ function declarationFault(
     if (verdict === true) return undefined;
     return { text: `label ${name}: ${verdict || `${quoted(value)} is not ${label.form}`}`, isRefused: true };
   }
-  const isRefused = label.restrictsAccess === true;
   // Compose files often give one block of labels to both the container and the service.
-  if (!isRefused && all.some((one) => label.places.includes(one[0]) && one[1] === name && one[2] === value))
+  if (!label.restrictsAccess && all.some((one) => label.places.includes(one[0]) && one[1] === name && one[2] === value))
     return undefined;
   return {
     text: `label ${name} has no effect on a ${place}; set it on the ${whereOf(label)}`,
-    isRefused,
-    ...accessOf(label),
+    isRefused: !label.isInternal,
+    ...(label.restrictsAccess ? accessOf(label) : { isMisplaced: true }),
   };
 }
 

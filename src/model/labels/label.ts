@@ -11,7 +11,7 @@ export interface Label {
   readonly places: readonly LabelPlace[];
   /** tswarm sets it itself, so it is neither documented nor suggested. */
   readonly isInternal?: boolean;
-  /** It restricts access, so it is refused when it is misspelled or misplaced. Other labels then get a warning. */
+  /** It restricts access, so it is refused when it is misspelled. Other labels then get a warning. */
   readonly restrictsAccess?: boolean;
   /** The unknown names that are refused in its places, or in all places if it restricts access. */
   readonly reserves?: RegExp;

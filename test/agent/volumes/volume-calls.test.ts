@@ -6,7 +6,7 @@ import { volumeAccess } from "../../../src/agent/volumes/volume-calls.js";
 import { VolumeAccessService } from "../../../src/api/generated/tswarm/v1/volumes.js";
 import { BedNode } from "./transfer-bed.js";
 
-test("with --no-host-access only plain volumes are created", async (t) => {
+test("with --no-host-access only plain volumes are created, and none with a misplaced label", async (t) => {
   const node = new BedNode(t);
   const { path, requestSerialize, requestDeserialize } = VolumeAccessService.create;
   const handler = volumeAccess(node.volumes, true).find((one) => one.path === path)!;
@@ -23,6 +23,10 @@ test("with --no-host-access only plain volumes are created", async (t) => {
       code: status.FAILED_PRECONDITION,
       message: /--no-host-access/,
     });
+  await t.throwsAsync(create("data-labelled", { labels: { "tswarm.backup.schedule": "@daily" } }), {
+    code: status.INVALID_ARGUMENT,
+    message: /has no effect on a volume; set it on the service/,
+  });
   await create("data-plain");
   t.deepEqual(await node.namesLike("data-"), ["data-plain"]);
 });

@@ -41,11 +41,13 @@ const PREFIX_LENGTHS = { 4: [8, 30], 6: [32, 126] } as const;
 
 /**
  * Validates a network specification.
+ * @param exists whether Docker has created the network already, so that a harmless label may stay
  * @throws StatusError: INVALID_ARGUMENT, or UNIMPLEMENTED for what this version cannot build
  */
-export function checkNetworkSpec(spec: NetworkSpec): void {
+export function checkNetworkSpec(spec: NetworkSpec, exists = false): void {
   checkName(spec.annotations);
-  checkLabels(labelsAt("network", spec.annotations?.labels), []);
+  const labels = labelsAt("network", spec.annotations?.labels);
+  checkLabels(labels, [], undefined, exists ? labels : []);
   if (spec.annotations?.labels[PREDEFINED_LABEL] !== undefined) {
     throw permissionDenied(
       `label ${PREDEFINED_LABEL} is for internally created predefined networks and cannot be applied by users`,

@@ -1,7 +1,9 @@
 /** This module checks secrets and configs. Texts are SwarmKit's. */
 import type { ConfigSpec, SecretSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import type { Annotations } from "../../../api/generated/docker/swarmkit/v1/types.js";
+import { labelsAt } from "../../../model/labels/label-faults.js";
 import { invalidArgument, unimplemented } from "../../../rpc/status-error.js";
+import { checkLabels } from "./service-labels.js";
 import { checkPayloadTemplate } from "./templates.js";
 
 /** The limits on sizes and names are SwarmKit's, so that the same secrets and configs are valid in both. */
@@ -15,6 +17,7 @@ const MAX_NAME_LENGTH = 64;
  */
 export function checkSecretSpec(spec: SecretSpec): void {
   checkName(spec.annotations);
+  checkLabels(labelsAt("secret", spec.annotations?.labels), []);
   if (spec.driver) throw unimplemented("secret drivers are not available in this version of tswarm");
   checkSize("secret", spec.data, MAX_SECRET_BYTES);
   checkPayloadTemplate("secret", spec);
@@ -26,6 +29,7 @@ export function checkSecretSpec(spec: SecretSpec): void {
  */
 export function checkConfigSpec(spec: ConfigSpec): void {
   checkName(spec.annotations);
+  checkLabels(labelsAt("config", spec.annotations?.labels), []);
   checkSize("config", spec.data, MAX_CONFIG_BYTES);
   checkPayloadTemplate("config", spec);
 }

@@ -2,7 +2,7 @@
 
 import type { ServiceSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import type { Label } from "../../../model/labels/label.js";
-import { labelFaults, type PlacedLabel } from "../../../model/labels/label-faults.js";
+import { type LabelFault, labelFaults, type PlacedLabel } from "../../../model/labels/label-faults.js";
 import { invalidArgument } from "../../../rpc/status-error.js";
 import { CORE_LABELS } from "./core-labels.js";
 
@@ -19,10 +19,9 @@ export function checkLabels(
   labels?: readonly Label[],
   previous: readonly PlacedLabel[] = [],
 ): void {
-  const hasRefusedMistake = (): boolean =>
-    labelFaults(given, [...stored, ...previous], labels).some(({ isRefused, mistake }) => isRefused && mistake);
-  const faults = labelFaults(given, stored, labels).filter(({ isRefused }) => isRefused);
-  const refused = faults.length === 0 || hasRefusedMistake() ? faults[0] : faults.find(({ mistake }) => !mistake);
+  const returns = ({ text, mistake, isMisplaced }: LabelFault): boolean =>
+    Boolean(mistake ?? isMisplaced) && !labelFaults(given, previous, labels).some((one) => one.text === text);
+  const refused = labelFaults(given, stored, labels).find((fault) => fault.isRefused && !returns(fault));
   if (refused) throw invalidArgument(refused.text);
 }
 
