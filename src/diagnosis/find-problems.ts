@@ -9,6 +9,7 @@ import { isLeaderless, leaderlessProblems } from "./cluster/without-leader.js";
 import type { ServiceProblem } from "./facts.js";
 import { rulesOf } from "./kinds.js";
 import { nodeDiagnosis } from "./nodes/node-problems.js";
+import { isDroppedManager } from "./nodes/recovered-nodes.js";
 import { withSilences } from "./notifying/silenced.js";
 import { foldIntoOutages } from "./outage-effects.js";
 import { type Problem, problemAbout, type Subject, type WordedProblem } from "./problem.js";
@@ -29,10 +30,14 @@ export function findProblems(snapshot: ClusterSnapshot, nowMs: number): readonly
   const isOutage = (problem: Problem) => rulesOf(problem).isOutage === true;
   const { own, effects } = serviceProblems(rules, new Set(ofNodes.filter(isOutage).map(({ subject }) => subject.id)));
   const affectsServices = (problem: Problem) => isOutage(problem) && effects.has(problem.subject.id);
+  // The advice for other nodes would do harm on a dropped manager.
+  const isAlone = (problem: Problem) => isDroppedManager(snapshot, problem.subject.id);
+  const withoutEffects = ofNodes.filter((problem) => !affectsServices(problem));
   const reported = rules.inReports();
   const problems = [
     ...ofNodes.filter(affectsServices).map((problem) => withServiceEffects(problem, effects.get(problem.subject.id)!)),
-    ...joinAlike(ofNodes.filter((problem) => !affectsServices(problem))),
+    ...withoutEffects.filter(isAlone),
+    ...joinAlike(withoutEffects.filter((problem) => !isAlone(problem))),
     ...[...snapshot.networks.values()].flatMap((network) =>
       effects.has(network.id) ? networkProblem(networkSubject(network), effects.get(network.id)!) : [],
     ),

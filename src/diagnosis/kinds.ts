@@ -23,6 +23,7 @@ import { missedNameProblems } from "./network/missed-names.js";
 import { nameServerProblems } from "./network/name-servers.js";
 import { diskProblems } from "./nodes/disk-problems.js";
 import { hostResourceProblems } from "./nodes/host-resources.js";
+import { restoredDrainProblems } from "./nodes/recovered-nodes.js";
 import { clockProblems, pauseProblems } from "./nodes/time-problems.js";
 import type { Problem } from "./problem.js";
 import { budgetProblems } from "./services/budget-problems.js";
@@ -106,6 +107,7 @@ export const KINDS = table({
   "files-missing": { inService: missingFileProblem },
   "handover-unfinished": { inService: handoverProblem },
   "held-after-recovery": { inCluster: recoveryProblems },
+  "drain-restored": { inCluster: restoredDrainProblems },
   "release-unfinished": { inCluster: releaseProblems },
   "service-missing": { inCluster: missingServices },
   "variables-pending": { inCluster: pendingVariables },

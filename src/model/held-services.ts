@@ -17,6 +17,8 @@ export function oldFilesText(names: readonly string[]): string {
 }
 
 export const OLD_FILES_CAUSE = "tswarm checks for this because the cluster was recovered, for example from a backup";
+export const OLD_FILES_REMEDY =
+  'deploy your newest Compose files instead, and first repeat each "tsctl env set" that the recovery has undone';
 export const OLD_FILES_ANYWAY = "to give up the newer settings and deploy these files, first run";
 
 /** Refuses the removal of a held service's stack. Whoever removes it needs no advice on keeping its settings. */

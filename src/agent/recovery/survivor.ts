@@ -19,6 +19,7 @@ import { bareAddress } from "../../model/network/address.js";
 import { SERVICE_DIGEST_LABEL } from "../../model/service-digest.js";
 import { hasComposeMeaning } from "../../model/stacks/compose-meaning.js";
 import { isWanted } from "../../model/task-states.js";
+import { taskValues } from "../../model/task-values.js";
 import { volumeUses } from "../../model/volumes/volume-use.js";
 import { replaceFile } from "../../security/at-rest/replace-file.js";
 import { type CallHandler, unaryHandler } from "../calls/call-handler.js";
@@ -109,6 +110,7 @@ function survivingTask(task: Task): SurvivingTask {
     createdMs: Math.floor(timestampMs(task.meta?.createdAt)),
     isWanted: isWanted(task),
     serviceDigest: labels[SERVICE_DIGEST_LABEL] ?? "",
+    values: isWanted(task) ? [...taskValues(task.spec)] : [],
     volumes: volumeUses(task).map((use) => use.name),
     addresses: task.networks.flatMap(({ network, addresses }) =>
       addresses.map((address) => ({ networkId: network?.id ?? "", address: bareAddress(address) })),

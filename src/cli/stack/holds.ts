@@ -1,6 +1,12 @@
 /** A deployment settles the services of its files that are held after a recovery. */
 import type { HeldDeployment, HeldService } from "../../api/generated/tswarm/v1/recovery.js";
-import { OLD_FILES_ANYWAY, OLD_FILES_CAUSE, oldFilesText, outdatesState } from "../../model/held-services.js";
+import {
+  OLD_FILES_ANYWAY,
+  OLD_FILES_CAUSE,
+  OLD_FILES_REMEDY,
+  oldFilesText,
+  outdatesState,
+} from "../../model/held-services.js";
 import { tsctl } from "../../model/text/shell-quote.js";
 import type { Connection } from "../../operations/connection.js";
 import type { ClientError } from "../../operations/failure.js";
@@ -81,6 +87,6 @@ function oldFilesRefusal(held: readonly HeldService[], plan: StackPlan): ClientE
   const names = outdatedNames(held, plan);
   if (names.length === 0) return undefined;
   return new CommandError(
-    `nothing was changed: ${oldFilesText(names)}; ${OLD_FILES_CAUSE}; deploy your newest Compose files instead; ${OLD_FILES_ANYWAY} "${tsctl("recovery release", ...names)}"`,
+    `nothing was changed: ${oldFilesText(names)}; ${OLD_FILES_CAUSE}; ${OLD_FILES_REMEDY}; ${OLD_FILES_ANYWAY} "${tsctl("recovery release", ...names)}"`,
   );
 }

@@ -1,10 +1,13 @@
 /** Lists what is held since the cluster was recovered, with the command that settles each. This module is pure. */
 
 import type { HeldService, Recovery } from "../../api/generated/tswarm/v1/recovery.js";
+import { timestampMs } from "../../api/time.js";
+import { valueNames } from "../../model/task-values.js";
 import { nameList } from "../../operations/name-list.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
 import { isDown } from "../facts.js";
 import { agentCommand } from "../nodes/node-problems.js";
+import { droppedManagerAdvice } from "../nodes/recovered-nodes.js";
 import { type Problem, problemAbout, type Subject } from "../problem.js";
 import { restoreAdvice } from "../volumes/backup-problems.js";
 import { CLUSTER, hostOf, namedSubject, nodeArgument, tsctl } from "../wording.js";
@@ -84,14 +87,16 @@ function newerCopyProblems(snapshot: ClusterSnapshot, recovery: Recovery | undef
         (rival) =>
           `; a task on ${hostOf(snapshot, rival.id)} uses another copy, so compare the copies first; to keep that copy, run "${tsctl("volume pin", name, "--node", nodeArgument(snapshot, rival))}"`,
       );
+    const dropped = node && droppedManagerAdvice(snapshot, node);
     const next =
-      node && (isLost ? agentCommand(node) : tsctl("volume pin", name, "--node", nodeArgument(snapshot, node)));
+      dropped?.command ??
+      (node && (isLost ? agentCommand(node) : tsctl("volume pin", name, "--node", nodeArgument(snapshot, node))));
     return {
       ...problemAbout(KIND, namedSubject("volume", name), "recovery"),
       severity: "error",
       affected: known(snapshot, recovery?.services.filter(({ volumes }) => volumes.includes(name)) ?? []),
       summary: `its newest copy is on ${where}, but the recovered cluster state still places the volume on ${nodeName}`,
-      cause: `${where} reported that the volume was moved or restored to it after the time of the recovered state${doubt}${rivals.join("")}; until you choose a copy, no new task uses the volume, and it is not backed up${ifLost}`,
+      cause: `${where} reported that the volume was moved or restored to it after the time of the recovered state${doubt}${rivals.join("")}; until you choose a copy, no new task uses the volume, and it is not backed up${dropped?.text ?? ""}${ifLost}`,
       command: awaited ? agentCommand(awaited) : (next ?? restore?.command ?? tsctl("volume inspect", name)),
     };
   });
@@ -111,8 +116,19 @@ function newerVersionProblem(snapshot: ClusterSnapshot, services: readonly HeldS
   const word = isDisputed
     ? `only ${hosts} reported the change, while another node runs the recovered version; the hold therefore also ends if you remove ${hosts} from the cluster`
     : `the change was reported by ${hosts}`;
+  const variables = snapshot.variables?.find(({ project }) => project === stack)?.variables ?? [];
+  const stale = variables.filter(({ time }) => timestampMs(time) <= (recovery.beganMs ?? Infinity));
+  const newerValues = services.flatMap((one) => one.newerValues);
+  const differing =
+    newerValues.length > 0 ? `, since the tasks run with newer values of ${valueNames(newerValues)}` : "";
+  const ofVariables =
+    variables.length > 0
+      ? `first set each stored variable again that you have changed since that time, with "${tsctl("env set -p", stack, "NAME")}"${differing}; then `
+      : "";
+  // Until a variable is set again, a deployment would most likely be refused for an old value.
+  const checksVariables = newerValues.length > 0 && stale.length > 0 && stale.length === variables.length;
   const repeat = stack
-    ? `deploy the newest files of ${stack} from their folder`
+    ? `${ofVariables}deploy the newest files of ${stack} from their folder`
     : isUnknown
       ? "create the service again"
       : "repeat your last changes to the service";
@@ -123,7 +139,7 @@ function newerVersionProblem(snapshot: ClusterSnapshot, services: readonly HeldS
     summary: `it is held, because it was ${isUnknown ? "created" : "changed"} after the time of the recovered state, so the managers leave its tasks alone`,
     cause: `${word}; the tasks of ${names} on ${hosts} are left as they are, and none is replaced if it ends or its host restarts; to end the hold, ${repeat}; otherwise "${tsctl("recovery release", stack || name)}" ${giveUp}`,
     command: stack
-      ? tsctl(isOfProject ? "up -p" : "stack deploy -c FILE", stack)
+      ? tsctl(checksVariables ? "env ls -p" : isOfProject ? "up -p" : "stack deploy -c FILE", stack)
       : isUnknown
         ? tsctl("service create --name", name, "OPTIONS")
         : tsctl("service update OPTIONS", name),

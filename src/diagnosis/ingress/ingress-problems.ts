@@ -6,6 +6,7 @@ import { nameList } from "../../operations/name-list.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
 import { isDown } from "../facts.js";
 import { agentCommand, servingProxies } from "../nodes/node-problems.js";
+import { isDroppedManager } from "../nodes/recovered-nodes.js";
 import type { Problem } from "../problem.js";
 import { CLUSTER, ENABLE_INGRESS, readable, serviceSubject, tsctl } from "../wording.js";
 import { certificateProblems } from "./certificate-problems.js";
@@ -46,6 +47,10 @@ export function ingressProblems(
     return [...refusedSenders(snapshot, routes), ...ofCertificates, ...redirectLoops(snapshot, routes)];
   const constraints = snapshot.ingress?.settings?.constraints.join(", ") ?? "";
   const [first] = [...proxies.keys()].flatMap((id) => snapshot.nodes.get(id) ?? []);
+  const startAdvice =
+    first && ![...proxies.keys()].some((id) => isDroppedManager(snapshot, id))
+      ? "; if their hosts are off, start them first"
+      : "";
   const why =
     proxies.size === 0
       ? {
@@ -55,8 +60,8 @@ export function ingressProblems(
           command: tsctl("node ls"),
         }
       : {
-          cause: `every node that should run the HTTPS proxy is down${first ? "; if their hosts are off, start them first" : ""}`,
-          command: first ? agentCommand(first) : tsctl("node ls"),
+          cause: `every node that should run the HTTPS proxy is down${startAdvice}`,
+          command: first && startAdvice ? agentCommand(first) : tsctl("node ls"),
         };
   const summary = "the HTTPS proxy is enabled, but no node runs it";
   return [

@@ -34,6 +34,7 @@ import { handshakeCause } from "./failed-handshakes.js";
 import { isNeeded, lostHostAdvice } from "./lost-host.js";
 import { diskProblem, networkProblems } from "./node-remarks.js";
 import { outdatedProblem } from "./outdated-nodes.js";
+import { droppedManagerAdvice, type HostAdvice } from "./recovered-nodes.js";
 import { rejoinedCause } from "./rejoined-host.js";
 
 type NodeFault = KindAfter<"node-">;
@@ -41,8 +42,11 @@ type NodeFault = KindAfter<"node-">;
 /** How long a node may look for a manager, as it does when it joins and after an election. */
 const SILENCE_GRACE_MS = 15_000;
 
-/** Continues the cause of a problem that advises {@link agentCommand} for a node that is down. */
-export const START_HOST = "; if the host is off, start it first";
+/** Says how a node that does not answer comes back. */
+export function hostAdvice(snapshot: ClusterSnapshot, node: Node): HostAdvice {
+  const text = isDown(node) ? "; if the host is off, start it first" : "";
+  return droppedManagerAdvice(snapshot, node) ?? { text, command: agentCommand(node) };
+}
 
 /** Returns the command that shows whether a node's agent runs. */
 export function agentCommand(node: Node): string {
@@ -76,6 +80,7 @@ export function nodeDiagnosis(snapshot: ClusterSnapshot, nowMs: number): (node: 
     if (outdated) found.push(outdated);
     // The managers refuse such a node, which explains its state.
     if (outdated && state !== NodeState.READY) return found;
+    const host = hostAdvice(snapshot, node);
     if (state === NodeState.DOWN) {
       const cause = `its host is off or cut off from the managers, or its agent has stopped${message && ` (${message})`}`;
       const severity = isDrained ? "warning" : "error";
@@ -88,14 +93,14 @@ export function nodeDiagnosis(snapshot: ClusterSnapshot, nowMs: number): (node: 
         ...rejoinedCause(snapshot, node),
       } as const;
       const lost = isNeeded(snapshot, node) ? lostHostAdvice(snapshot, node) : undefined;
-      const causes = cause + START_HOST + risk + expiryNote(node, nowMs) + (lost?.text ?? "");
-      add("down", summary, causes, lost?.command ?? agentCommand(node), more);
+      const causes = cause + host.text + risk + expiryNote(node, nowMs) + (lost?.text ?? "");
+      add("down", summary, causes, lost?.command ?? host.command, more);
       return found;
     }
     if (state !== NodeState.READY) {
-      const cause = `tswarmd on that node is not connected to a manager${message && ` (${message})`}${risk}${expiryNote(node, nowMs)}`;
+      const cause = `tswarmd on that node is not connected to a manager${message && ` (${message})`}${host.text}${risk}${expiryNote(node, nowMs)}`;
       if (rejected.cause || nowMs - (sinceMs ?? 0) >= SILENCE_GRACE_MS)
-        add("silent", "the node is not responding", cause, agentCommand(node), { sinceMs, ...handshake });
+        add("silent", "the node is not responding", cause, host.command, { sinceMs, ...handshake });
       return found;
     }
     if (isUnreachable) {

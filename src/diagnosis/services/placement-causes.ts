@@ -24,7 +24,7 @@ import { rehearsalCause } from "../cluster/rehearsal-problems.js";
 import { type Cause, engineProblem, isDown, isOpen, nodeLabel, type ServiceCase } from "../facts.js";
 import { scaleService, updateService } from "../next-step.js";
 import { lostHostAdvice } from "../nodes/lost-host.js";
-import { agentCommand, START_HOST } from "../nodes/node-problems.js";
+import { hostAdvice } from "../nodes/node-problems.js";
 import { hostOf, INSPECT_INGRESS, nodeArgument, onHost, readable, tsctl } from "../wording.js";
 
 const NO_OTHER_NODE = "has no other node to run on";
@@ -102,8 +102,9 @@ function closedCause(
     return { text, command: onHost(node, "tsctl doctor"), blames };
   }
   const lost = isDown(node) && tiedNode(service.spec) === node.id ? lostHostAdvice(snapshot, node) : undefined;
-  const text = `${which} is ${isDown(node) ? "down" : "not responding"}${isDown(node) ? START_HOST : ""}${lost?.text ?? ""}`;
-  return { text, command: lost?.command ?? agentCommand(node), blames };
+  const advice = hostAdvice(snapshot, node);
+  const text = `${which} is ${isDown(node) ? "down" : "not responding"}${advice.text}${lost?.text ?? ""}`;
+  return { text, command: lost?.command ?? advice.command, blames };
 }
 
 /** Explains the refusal that is nearest to success, which is that of the scheduler's last filter. */

@@ -24,7 +24,7 @@ import { holdOf } from "../../operations/volumes/waiting-task.js";
 import { type Cause, changedMs, type ServiceCase, type ServiceProblem } from "../facts.js";
 import { checkProblems } from "../ingress/check-problems.js";
 import { updateService, verbOf } from "../next-step.js";
-import { agentCommand, START_HOST } from "../nodes/node-problems.js";
+import { hostAdvice } from "../nodes/node-problems.js";
 import { type Problem, problemAbout } from "../problem.js";
 import { stoppedForBackup } from "../volumes/backup-problems.js";
 import { hostOf, readable, serviceSubject, tsctl } from "../wording.js";
@@ -215,9 +215,10 @@ function causeOf(serviceCase: ServiceCase, { symptom, tasks }: Slot): Cause & { 
 
 function lostCause({ snapshot, service }: ServiceCase, { nodeId }: Task): Cause {
   const node = snapshot.nodes.get(nodeId);
+  const advice = node && hostAdvice(snapshot, node);
   return {
-    text: `its task is on ${hostOf(snapshot, nodeId)}, which ${node ? "is down" : "was removed"}, and has no replacement${node ? START_HOST : ""}`,
-    command: node ? agentCommand(node) : updateService(serviceName(service), "--force"),
+    text: `its task is on ${hostOf(snapshot, nodeId)}, which ${node ? "is down" : "was removed"}, and has no replacement${advice?.text ?? ""}`,
+    command: advice?.command ?? updateService(serviceName(service), "--force"),
     blames: { kind: "node", id: nodeId, effect: "has a task there that is not replaced" },
   };
 }

@@ -15,7 +15,8 @@ import { type Cause, engineProblem, isDown, type ServiceCase } from "../facts.js
 import { hasReleasedAddresses, heldOnDownNodesText } from "../network/withheld-addresses.js";
 import { scaleService } from "../next-step.js";
 import { isNeeded, lostHostAdvice } from "../nodes/lost-host.js";
-import { agentCommand, START_HOST } from "../nodes/node-problems.js";
+import { hostAdvice } from "../nodes/node-problems.js";
+import { reopeningCommand } from "../nodes/recovered-nodes.js";
 import { restoreAdvice } from "../volumes/backup-problems.js";
 import { hostOf, nodeArgument, onHost, readable, tsctl } from "../wording.js";
 
@@ -47,19 +48,21 @@ export function heldCause({ snapshot, service }: ServiceCase, task: Task): Cause
   if (isDown(node)) {
     const where = `${hostOf(snapshot, node.id)}, which is down`;
     const waits = `it waits for its volume ${volume} on node ${where}, and starts when that node is back`;
-    if (!volume) return { text: text + START_HOST, command: agentCommand(node), blames };
+    const host = hostAdvice(snapshot, node);
+    if (!volume) return { text: text + host.text, command: host.command, blames };
     const lost = lostHostAdvice(snapshot, node);
     const saved = restore ? `; ${restore.backup} can be restored` : "";
     // The node's own problem has the advice already.
     const told = effect + saved + (isNeeded(snapshot, node) ? "" : lost.text);
-    const command = lost.command ?? agentCommand(node);
-    return { text: waits + START_HOST + saved + lost.text, command, blames: { ...blames, effect: told } };
+    const command = lost.command ?? host.command;
+    return { text: waits + host.text + saved + lost.text, command, blames: { ...blames, effect: told } };
   }
   if (node.spec?.availability === Availability.PAUSE) {
     return { text, command: tsctl("node update --availability active", nodeArgument(snapshot, node)) };
   }
   if (node.spec?.availability === Availability.DRAIN) {
-    return { text, command: tsctl("node update --availability drain --move-volumes", nodeArgument(snapshot, node)) };
+    const move = tsctl("node update --availability drain --move-volumes", nodeArgument(snapshot, node));
+    return { text, command: reopeningCommand(snapshot, node) ?? move };
   }
   if (isOutdated(node)) return { text, command: upgradeCommand(node), blames };
   const lacksEngine = engineProblem(node) !== undefined && task.spec?.runtime?.$case === "container";

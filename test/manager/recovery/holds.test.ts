@@ -3,6 +3,7 @@
 import { status } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
 import { Node, Service, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { NodeSpec_Availability as Availability } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import {
   Mount_Type as MountType,
   NodeRole,
@@ -10,6 +11,7 @@ import {
   TaskState,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { SurvivingTask, SurvivorReport } from "../../../src/api/generated/tswarm/v1/recovery.js";
+import { ProjectValue_Kind as ValueKind } from "../../../src/api/generated/tswarm/v1/replaced_values.js";
 import { VolumeMove, VolumePin } from "../../../src/api/generated/tswarm/v1/volume_pins.js";
 import { beginRecovery } from "../../../src/manager/features/cluster/recovery/begin.js";
 import { deploysAgain } from "../../../src/manager/features/cluster/recovery/decisions.js";
@@ -23,6 +25,7 @@ import {
 import { MOVES, PINS, pinnedTo } from "../../../src/manager/features/storage/volumes/records.js";
 import { isUnheard, recoveryOf } from "../../../src/manager/recovery-holds.js";
 import { addExtension } from "../../../src/manager/resource-records.js";
+import { taskValues } from "../../../src/model/task-values.js";
 import { CommittedState } from "../../../src/store/committed-state.js";
 import type { Transaction } from "../../../src/store/transaction.js";
 import { AGENT_LABELS } from "../../agent-labels.js";
@@ -257,4 +260,49 @@ test("the address of a held task is not given to another one", async (t) => {
     tx.create("task", taskOn("t1", "other", ["shop"]));
   });
   t.deepEqual([world.virtualIps("other"), world.addresses("t1")], [["10.0.0.4/24"], ["10.0.0.5/24"]]);
+});
+
+test("a dropped manager is remembered until it is removed, also once it is demoted", async (t) => {
+  const { store } = await recovered(t);
+  const droppedAfter = async (change: (tx: Transaction) => void) => {
+    await store.update(change);
+    await store.update((tx) => settle(tx));
+    return store.view(recoveryOf)?.droppedManagerIds;
+  };
+  const demote = (tx: Transaction) => tx.update("node", { ...tx.get("node", "lost")!, role: NodeRole.WORKER });
+  t.deepEqual(await droppedAfter(demote), ["lost"]);
+  t.deepEqual(await droppedAfter((tx) => tx.remove("node", "lost")), []);
+});
+
+test("a restored drain is known to have ended if its node has later tasks", async (t) => {
+  const set = (tx: Transaction, id: string, availability: Availability) =>
+    tx.update("node", { ...tx.get("node", id)!, spec: node(id, { spec: { availability } }).spec });
+  const { store, report } = await recovered(t, (tx) => {
+    for (const id of ["a", "b"]) set(tx, id, Availability.DRAIN);
+  });
+  await report("a", AS_IT_WAS);
+  await report("b", [later(WEB)]);
+  const stillDrained = { nodeId: "a", hasNewTasks: false };
+  t.deepEqual(store.view(recoveryOf)?.setAside, [stillDrained, { nodeId: "b", hasNewTasks: true }]);
+  await store.update((tx) => set(tx, "b", Availability.ACTIVE));
+  await store.update((tx) => settle(tx));
+  t.deepEqual(store.view(recoveryOf)?.setAside, [stillDrained]);
+});
+
+test("a report names the values that a node runs in place of the state's, without their digests", async (t) => {
+  const withValues = (env: string[], secretName: string): Service => {
+    const secrets = [{ secretName, target: { $case: "file", value: { name: "key" } } as const }];
+    const runtime = { $case: "container", value: { image: "app:1", env, secrets } } as const;
+    return Service.fromPartial({ ...WEB, spec: { ...WEB.spec, task: { runtime } } });
+  };
+  const before = withValues(["USER=shop", "PASSWORD=old", "GONE=1"], "key");
+  const after = withValues(["USER=shop", "PASSWORD=new", "ADDED=1"], "key.2");
+  const { store, report } = await recovered(t, (tx) =>
+    tx.update("service", { ...tx.get("service", "web")!, spec: before.spec }),
+  );
+  await report("a", [reported(DB), later(after, { values: [...taskValues(after.spec!.task)] })]);
+  t.deepEqual(store.view(recoveryOf)?.services[0]?.newerValues, [
+    { kind: ValueKind.ENVIRONMENT, name: "PASSWORD", service: "", digest: "" },
+    { kind: ValueKind.SECRET, name: "key", service: "", digest: "" },
+  ]);
 });

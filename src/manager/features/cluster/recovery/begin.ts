@@ -1,6 +1,7 @@
 /** Holds all that a surviving node may have changed, in the transaction with which a recovered cluster begins. */
 
 import type { Node, Service } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
+import { NodeSpec_Availability as Availability } from "../../../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole, NodeStatus_State as NodeState } from "../../../../api/generated/docker/swarmkit/v1/types.js";
 import { HeldService, Recovery } from "../../../../api/generated/tswarm/v1/recovery.js";
 import { timestampMs } from "../../../../api/time.js";
@@ -21,8 +22,14 @@ export function beginRecovery(tx: Transaction, self: { readonly id: string; read
   const nodes = tx
     .all("node")
     .filter(({ id, description }) => isTswarmAgent(description) && (id !== self.id || self.hasSurvived));
-  if (nodes.length === 0) return;
   const earlier = recoveryOf(tx);
+  const dropped = tx
+    .all("node")
+    .filter(({ id, role }) => id !== self.id && (role === NodeRole.MANAGER || earlier?.droppedManagerIds.includes(id)));
+  if (nodes.length + dropped.length === 0) return;
+  const setAside = tx
+    .all("node")
+    .flatMap(({ id, spec }) => (spec && spec.availability !== Availability.ACTIVE ? { nodeId: id } : []));
   // Whoever recovers a cluster declares its other managers lost.
   const isAwaited = (node: Node): boolean =>
     (node.role !== NodeRole.MANAGER || node.id === self.id) &&
@@ -44,10 +51,14 @@ export function beginRecovery(tx: Transaction, self: { readonly id: string; read
       stateMs:
         held.length > 0 ? earlier!.stateMs : Math.floor(latest(metas.map((meta) => timestampMs(meta?.updatedAt)))),
       stateVersion: latest(metas.map((meta) => meta?.version?.index ?? 0)),
+      beganMs: Math.floor(timestampMs(tx.now)),
       unheardNodeIds: nodes.map(({ id }) => id),
       awaitedNodeIds: awaited.map(({ id }) => id),
       keepingNodeIds: earlier?.keepingNodeIds ?? [],
       services: [...held, ...unconfirmed],
+      // An old backup does not say which of the managers this host has become.
+      droppedManagerIds: self.id === "" ? [] : dropped.map(({ id }) => id),
+      setAside: self.hasSurvived ? (earlier?.setAside ?? []) : setAside,
     }),
   );
   if (awaited.length === 0) return;

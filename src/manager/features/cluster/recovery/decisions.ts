@@ -1,8 +1,16 @@
 /** Tells the writes and deployments that end a hold from those that leave it or are refused. The module is pure. */
 import type { Service } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { HeldDeployment, HeldService } from "../../../../api/generated/tswarm/v1/recovery.js";
+import type { ProjectValue } from "../../../../api/generated/tswarm/v1/replaced_values.js";
 import { WhenHeld } from "../../../../api/generated/tswarm/v1/service_images.js";
-import { OLD_FILES_ANYWAY, OLD_FILES_CAUSE, oldFilesText, outdatesState } from "../../../../model/held-services.js";
+import {
+  OLD_FILES_ANYWAY,
+  OLD_FILES_CAUSE,
+  OLD_FILES_REMEDY,
+  oldFilesText,
+  outdatesState,
+} from "../../../../model/held-services.js";
+import { digestAt, taskValues, valueNames } from "../../../../model/task-values.js";
 import { tsctl } from "../../../../model/text/shell-quote.js";
 import { failedPrecondition, type StatusError } from "../../../../rpc/status-error.js";
 import type { StoreReader } from "../../../../store/tables.js";
@@ -25,7 +33,27 @@ export function decidesHold(
   // Old files also lead to a write if they force it, or have another number of replicas.
   const isOutdated = own && outdatesState(own, routeSecrets(read, written.spec).length > 0);
   if (isOutdated && digestOf(written, read) === digestOf(stored, read)) throw oldFiles(own);
+  refuseOldValues(stored, written, read);
   return held.length > 0;
+}
+
+/** The newest files bring back an old password too, if it comes from a variable that the cluster stores. @throws StatusError */
+export function refuseOldValues(stored: Service, written: Pick<Service, "spec">, read: StoreReader): void {
+  const held = recoveryOf(read)?.services.find(({ id }) => id === stored.id);
+  const old = held ? oldValues(held, stored, written) : [];
+  if (!held || old.length === 0) return;
+  throw failedPrecondition(
+    `service ${held.name} runs with a newer value of ${valueNames(old)} than this deployment has; ` +
+      `${OLD_FILES_CAUSE}; ${OLD_FILES_REMEDY}; ${OLD_FILES_ANYWAY} "${tsctl("recovery release", held.name)}"`,
+  );
+}
+
+/** Lists the values that a write keeps from the recovered state, although a node runs newer ones. */
+function oldValues(held: HeldService, stored: Service, written: Pick<Service, "spec">): readonly ProjectValue[] {
+  if (held.newerNodeIds.length === 0) return [];
+  const [before, after] = [taskValues(stored.spec?.task), taskValues(written.spec?.task)];
+  const isKept = (value: ProjectValue): boolean => digestAt(after, value) === digestAt(before, value);
+  return held.newerValues.filter(isKept);
 }
 
 /** @throws StatusError if a deployment would leave a service as the state has it, although a node has a newer one */
@@ -38,7 +66,7 @@ export function refuseOldFiles(read: StoreReader, { keptNames, changesSecrets }:
 
 function oldFiles({ name }: HeldService): StatusError {
   return failedPrecondition(
-    `${oldFilesText([name])}; ${OLD_FILES_CAUSE}; deploy your newest Compose files instead; ` +
+    `${oldFilesText([name])}; ${OLD_FILES_CAUSE}; ${OLD_FILES_REMEDY}; ` +
       `${OLD_FILES_ANYWAY} "${tsctl("recovery release", name)}"`,
   );
 }
@@ -48,7 +76,7 @@ function oldFiles({ name }: HeldService): StatusError {
  * specification, which may lack an allow list or have an old password.
  */
 export function deploysAgain(held: HeldService, stored: Service, written: Service, read: StoreReader): boolean {
-  if (held.isUnconfirmed) return false;
+  if (held.isUnconfirmed || oldValues(held, stored, written).length > 0) return false;
   const [before, after] = [readDigest(digestOf(stored, read)), readDigest(digestOf(written, read))];
   const repeatsSettings = after.settings === (held.newerDigest || before.settings);
   const changesTasks = after.tasks !== before.tasks;

@@ -17,7 +17,7 @@ import type { Feature, FeatureContext } from "../../../feature.js";
 import { ControlLoop } from "../../../loop/control-loop.js";
 import { isHeld, recoveryOf } from "../../../recovery-holds.js";
 import { beginRecovery } from "./begin.js";
-import { decidesHold, refuseOldFiles } from "./decisions.js";
+import { decidesHold, refuseOldFiles, refuseOldValues } from "./decisions.js";
 import { RECOVERY_AMENDMENT } from "./service-digest.js";
 import { decide, giveUp, refuseNewerCopies } from "./settle.js";
 import { SurvivorCalls } from "./survivor-calls.js";
@@ -36,6 +36,13 @@ export const RECOVERY: Feature = {
   },
   afterForcedStart: (tx, id) => beginRecovery(tx, { id, hasSurvived: true }),
   admission: [{ paths: ["create", "update", "rollback-to"], apply: admit }],
+  // A deployment is refused before its first write, and not at the service that has the old value.
+  reviewDryRun({ before, read, writes, attempt }) {
+    for (const { serviceId, stored, spec } of writes) {
+      if (stored) attempt(read.get("service", serviceId) ?? stored, () => refuseOldValues(stored, { spec }, before));
+    }
+    return [];
+  },
   removeService: (tx, service) => giveUp(tx, service),
   leader: ({ store, caller, log }) => new ControlLoop(store, store.clock, [new SurvivorCalls(store, caller)], log),
   rpcs: [

@@ -11,6 +11,7 @@ import {
 import { parseAddress } from "../../../../model/network/address.js";
 import { hasSchedule } from "../../../../model/schedules/labels.js";
 import { isWanted } from "../../../../model/task-states.js";
+import { digestAt, taskValues } from "../../../../model/task-values.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import { pinnedUses } from "../../storage/volumes/exclusive-slots.js";
 import { including, PINS } from "../../storage/volumes/records.js";
@@ -20,6 +21,7 @@ import { digestOf, readDigest } from "./service-digest.js";
 /** These limits keep the record within one entry of the log. A faulty node cannot use up the room of the others. */
 const MAX_UNKNOWN_SERVICES = { ofNode: 1000, ofAll: 1500 } as const;
 const MAX_ADDRESSES = { ofNode: 8000, ofAll: 10_000 } as const;
+const MAX_NEWER_VALUES = 64;
 const NAME = /^\w[\w.-]{0,127}$/;
 const ID = /^\w{1,64}$/;
 
@@ -86,6 +88,11 @@ export function withReport(recovery: Recovery, nodeId: string, claimed: Survivor
     ],
     confirmedServiceIds: [...confirmed],
     copies: [...copies],
+    setAside: recovery.setAside.map((one) =>
+      one.nodeId === nodeId && report.tasks.some((task) => isPlacedLater(task, recovery, nodeId, read))
+        ? { ...one, hasNewTasks: true }
+        : one,
+    ),
   };
 }
 
@@ -113,7 +120,14 @@ function newerParts(
 ): Partial<HeldService> {
   const own = readDigest(digestOf(service, read));
   const digests = tasks.flatMap(({ serviceDigest }) => (serviceDigest === "" ? [] : readDigest(serviceDigest)));
+  const stored = taskValues(service.spec?.task);
+  const newerValues = stored.filter(
+    (value) =>
+      digestAt(held.newerValues, value) !== undefined ||
+      tasks.some(({ values }) => ![undefined, digestAt(stored, value)].includes(digestAt(values, value))),
+  );
   return {
+    newerValues: newerValues.slice(0, MAX_NEWER_VALUES).map((value) => ({ ...value, digest: "" })),
     newerDigest: digests.find(({ settings }) => settings !== own.settings)?.settings ?? held.newerDigest,
     hasNewerTasks: held.hasNewerTasks || digests.some((one) => one.tasks !== own.tasks),
   };
@@ -132,6 +146,10 @@ function hasAddress({ addresses }: HeldService, { networkId, address }: NetworkA
 
 function isAssigned({ id }: SurvivingTask, nodeId: string, read: StoreReader): boolean {
   return read.get("task", id)?.nodeId === nodeId;
+}
+
+function isPlacedLater(task: SurvivingTask, { stateVersion }: Recovery, nodeId: string, read: StoreReader): boolean {
+  return task.isWanted && task.version > stateVersion && !isAssigned(task, nodeId, read);
 }
 
 /** A task that only replaces one of the state, as after a crash, is not newer. */

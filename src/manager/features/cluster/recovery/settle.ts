@@ -1,6 +1,9 @@
 /** Writes the record of a recovery, and ends the holds for which there is no reason any more. */
 import type { Service } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
+import { NodeSpec_Availability as Availability } from "../../../../api/generated/docker/swarmkit/v1/specs.js";
+import { NodeRole, NodeStatus_State as NodeState } from "../../../../api/generated/docker/swarmkit/v1/types.js";
 import type { HeldService, Recovery, SurvivorReport } from "../../../../api/generated/tswarm/v1/recovery.js";
+import { timestampMs } from "../../../../api/time.js";
 import { isUnderWay } from "../../../../model/volumes/volume-needs.js";
 import { failedPrecondition } from "../../../../rpc/status-error.js";
 import type { StoreReader } from "../../../../store/tables.js";
@@ -14,6 +17,8 @@ import { lastCopy, withReport } from "./judge-report.js";
 
 /** It bounds the record while a node stays away, and services are created and removed. */
 const MAX_DECIDED = 2000;
+/** For how long `tsctl why` mentions a drain that a restore has brought back, unless a service is still held. */
+const SET_ASIDE_MS = 24 * 3_600_000;
 
 /** Takes a node's report. A copy that it shows to be newer than the holder's waits for a person. */
 export function takeReport(tx: Transaction, nodeId: string, report: SurvivorReport): void {
@@ -102,6 +107,12 @@ export function settle(tx: Transaction, recovery: Recovery | undefined = recover
       }),
     )
     .filter(({ isUnconfirmed, newerNodeIds, volumes }) => isUnconfirmed || newerNodeIds.length + volumes.length > 0);
+  // A manager that returns as a worker deletes its state.
+  const mayHaveOldState = (id: string): boolean => {
+    const node = tx.get("node", id);
+    const hasReturned = node?.status?.state === NodeState.READY && !recovery.unheardNodeIds.includes(id);
+    return node !== undefined && !(hasReturned && node.role === NodeRole.WORKER);
+  };
   const next: Recovery = {
     ...recovery,
     awaitedNodeIds,
@@ -110,10 +121,16 @@ export function settle(tx: Transaction, recovery: Recovery | undefined = recover
     unheardNodeIds: recovery.unheardNodeIds.filter(exists),
     keepingNodeIds: recovery.keepingNodeIds.filter(exists),
     unknownServiceIds: isWaiting ? recovery.unknownServiceIds : [],
+    droppedManagerIds: recovery.droppedManagerIds.filter(mayHaveOldState),
+    setAside: recovery.setAside.filter(
+      ({ nodeId }) =>
+        (tx.get("node", nodeId)?.spec?.availability ?? Availability.ACTIVE) !== Availability.ACTIVE &&
+        (services.length > 0 || timestampMs(tx.now) < (recovery.beganMs ?? 0) + SET_ASIDE_MS),
+    ),
   };
   const released = (recoveryOf(tx)?.services ?? []).filter(({ id }) => !services.some((one) => one.id === id));
-  if (next.unheardNodeIds.length + next.keepingNodeIds.length + services.length === 0)
-    RECOVERIES.remove(tx, RECOVERY_KEY);
+  const open = [next.unheardNodeIds, next.keepingNodeIds, services, next.droppedManagerIds, next.setAside];
+  if (open.every(({ length }) => length === 0)) RECOVERIES.remove(tx, RECOVERY_KEY);
   else RECOVERIES.put(tx, next);
   // The orchestrator takes a service back with its next change.
   for (const service of released.flatMap(({ id }) => tx.get("service", id) ?? [])) tx.update("service", { ...service });

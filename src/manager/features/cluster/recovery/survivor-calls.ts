@@ -16,6 +16,8 @@ import { settle, takeReport } from "./settle.js";
 
 const TIMEOUT_MS = 10_000;
 const RETRY_MS = 1000;
+/** How often the record is checked for entries that have expired. */
+const EXPIRY_CHECK_MS = 3_600_000;
 
 export class SurvivorCalls implements Reconciler {
   readonly name = "recovery";
@@ -50,7 +52,8 @@ export class SurvivorCalls implements Reconciler {
       ...new Set([...unheardNodeIds, ...keepingNodeIds]),
     ]).filter(({ id }) => this.#reported.has(id) || !store.view(recoveryOf)?.unheardNodeIds.includes(id));
     await forEachNode(heard, (node) => this.#attempt(() => this.#tell(node)));
-    return this.#hasFailed ? store.clock.now() + RETRY_MS : undefined;
+    if (this.#hasFailed) return store.clock.now() + RETRY_MS;
+    return store.view(recoveryOf)?.setAside.length ? store.clock.now() + EXPIRY_CHECK_MS : undefined;
   }
 
   #ready(idsOf: (recovery: Recovery) => readonly string[]): readonly Node[] {
