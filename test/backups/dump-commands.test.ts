@@ -44,7 +44,7 @@ test.before(async (t) => {
   writeFileSync(key, randomBytes(32).toString("hex"));
   mkdirSync(folder);
   tsctl("secret create key", key);
-  tsctl("backup-target create nas --password-secret key --repository", folder);
+  tsctl("backup-target create nas --no-nightly --password-secret key --repository", folder);
   const database = new Postgres(cluster.directory, { name: "db", runtime: "container", port: 5432 });
   cluster.control(database.createArguments(1, "--label", "tswarm.backup.schedule=@yearly"));
   const address = ["-h", cluster.host(HOST).address, "-U", "postgres"];

@@ -95,7 +95,10 @@ for (const {
         mkdirSync(join(cluster.directory, "nas"));
         await tsctl("secret create key", file("key", randomBytes(32).toString("hex")));
         await tsctl("secret create password", file("password", randomBytes(16).toString("hex")));
-        await tsctl("backup-target create nas --password-secret key --repository", join(cluster.directory, "nas"));
+        await tsctl(
+          "backup-target create nas --no-nightly --password-secret key --repository",
+          join(cluster.directory, "nas"),
+        );
         await tsctl("config create start", file("start", readFileSync(join(PROJECT, script), "utf8")));
         await tsctl(
           "service create --name db --mount source=data,target=/data --config start --health-interval 500ms --health-start-period 2m",

@@ -69,7 +69,7 @@ test.before(async (t) => {
   await tsctl(`update --dispatcher-heartbeat ${heartbeatSeconds() + 3}s`);
   await tsctl("secret create key", inFolder("key"));
   await tsctl("secret create token", inFolder("token"));
-  await tsctl("backup-target create nas --password-secret key --repository", inFolder("nas"));
+  await tsctl("backup-target create nas --no-nightly --password-secret key --repository", inFolder("nas"));
   await tsctl("volume create --node host3 data");
   await tsctl("network create back");
   writeFileSync(pathOf("host3", "data", "rows"), "dumped\n");

@@ -29,7 +29,7 @@ test("files are listed and fetched, by those who may, and a failure leaves nothi
     for (const folder of [out, nas]) mkdirSync(folder);
     writeFileSync(at("key"), randomBytes(32).toString("hex"));
     tsctl("secret create key", at("key"));
-    tsctl("backup-target create nas --password-secret key --repository", nas);
+    tsctl("backup-target create nas --no-nightly --password-secret key --repository", nas);
     const mount = "--mount source=data,target=/mnt --constraint node.hostname==host2";
     tsctl(`service create --name db ${mount} --label tswarm.backup.live=true -- sh -c`, FILL);
     await until("the volume is filled", () => cluster.outcome(["exec", "db", "test", "-s", "/mnt/sum"]).status === 0);

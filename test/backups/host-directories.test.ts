@@ -40,7 +40,7 @@ test("a database on a bind mount stays with its data, and is backed up and resto
     for (const host of HOSTS) cluster.run(host, ["mount", "-t", "tmpfs", "-o", "mode=755", "srv", disk]);
     writeFileSync(key, randomBytes(32).toString("hex"));
     await tsctl("secret create key", key);
-    await tsctl("backup-target create nas --password-secret key --repository", repository);
+    await tsctl("backup-target create nas --no-nightly --password-secret key --repository", repository);
     await cluster.engines.load(witnessImage());
 
     const path = join(disk, "app/db");

@@ -24,7 +24,7 @@ test("a restore notices its original, and starts no service on a leftover volume
     writeFileSync(path("key"), "0123456789abcdef".repeat(4));
     mkdirSync(path("share"));
     tsctl(`secret create key ${path("key")}`);
-    tsctl(`backup-target create main --password-secret key --repository ${path("share")}`);
+    tsctl(`backup-target create main --no-nightly --password-secret key --repository ${path("share")}`);
     for (const name of ["kept", "adopted", "restored"]) {
       tsctl(`service create --name ${name} --mount source=${name},target=/mnt -- sleep 1000000`);
       writeFileSync(rows(name), "new");

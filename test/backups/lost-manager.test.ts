@@ -112,7 +112,7 @@ async function evening(): Promise<readonly [Database, Database]> {
   const path = join(disk, "files");
   cluster.run("host2", ["mkdir", path]);
   await tsctl("secret create key", saved("key", KEY));
-  await tsctl("backup-target create main --password-secret key --repository", repository);
+  await tsctl("backup-target create main --no-nightly --password-secret key --repository", repository);
   await cluster.engines.load(witnessImage());
   await bed().enable();
   await tsctl("node update --availability pause host1");

@@ -25,7 +25,7 @@ test("after a loss, the backups of the data are found and offered, and those of 
     mkdirSync(share);
     const createTarget = () => {
       tsctl("secret create key", key);
-      return outcome("backup-target create main --password-secret key --repository", share);
+      return outcome("backup-target create main --no-nightly --password-secret key --repository", share);
     };
     const database = new Postgres(directory, { name: "db", runtime: "process", port: 5432 });
     const dump = "tswarm.backup.dump=pg_dump --host 127.0.0.1 --username postgres";

@@ -61,7 +61,7 @@ for (const [name, { server, files, location, createFlags, restoreFlags }] of Obj
     await lost.run(`cd /bed; tsctl init --advertise-addr ${BED_ADDRESS} --autolock; tsctl unlock-key --quiet >unlock.key
       openssl rand -hex 32 >recovery.key; printf 'correct horse ' >password
       for file in recovery.key password ${files.join(" ")}; do tsctl secret create $file $file; done
-      tsctl backup-target create main --repository ${location} --password-secret recovery.key ${createFlags}
+      tsctl backup-target create main --no-nightly --repository ${location} --password-secret recovery.key ${createFlags}
       tsctl service create --name db --image bed:1 --secret password --mount source=data,target=/data -- sleep 1000
       ${IN_TASK} 'echo kept >/data/row'; tsctl volume backup data; tsctl backup --target main`);
     for (const file of ["recovery.key", "unlock.key"]) copyFileSync(join(lost.shared, file), join(spare.shared, file));

@@ -30,7 +30,7 @@ test("an operator reads the logs, runs a job, makes a backup, restores it, and f
     writeFileSync(key!, "0123456789abcdef".repeat(2));
     mkdirSync(repository!);
     tsctl("secret create key", key!);
-    tsctl("backup-target create nas --password-secret key --repository", repository!);
+    tsctl("backup-target create nas --no-nightly --password-secret key --repository", repository!);
     deploy(SERVICES);
     writeFileSync(rows, "first");
 

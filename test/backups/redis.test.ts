@@ -50,7 +50,10 @@ test.before(async (t) => {
   mkdirSync(join(cluster.directory, "nas"));
   writeFileSync(join(cluster.directory, "key"), randomBytes(32).toString("hex"));
   await tsctl("secret create key", join(cluster.directory, "key"));
-  await tsctl("backup-target create nas --password-secret key --repository", join(cluster.directory, "nas"));
+  await tsctl(
+    "backup-target create nas --no-nightly --password-secret key --repository",
+    join(cluster.directory, "nas"),
+  );
 });
 
 test.after.always(() => cluster?.remove());

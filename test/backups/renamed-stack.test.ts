@@ -44,7 +44,7 @@ test("the warning's advice takes the data along, with a target and without one",
     mkdirSync(at("nas"));
     writeFileSync(at("key"), randomBytes(32).toString("hex"));
     tsctl("secret create key", at("key"));
-    tsctl("backup-target create nas --password-secret key --repository", at("nas"));
+    tsctl("backup-target create nas --no-nightly --password-secret key --repository", at("nas"));
     const [warning = "", ...others] = deploy("market");
     t.deepEqual(others, []);
     await untilData("market", "market");

@@ -50,7 +50,7 @@ test("a restore and a deployment name the command that migrates again, and a res
     writeFileSync(key!, randomBytes(32).toString("hex"));
     mkdirSync(repository!);
     tsctl(`secret create key ${key}`);
-    tsctl(`backup-target create nas --password-secret key --repository ${repository}`);
+    tsctl(`backup-target create nas --no-nightly --password-secret key --repository ${repository}`);
     up(1);
     await untilFiles("job1 seed1 step1");
     tsctl("backup create shop_data");

@@ -49,7 +49,7 @@ test.before(async (t) => {
   mkdirSync(share);
   writeFileSync(join(cluster.directory, "key"), KEY);
   tsctl(`secret create key ${join(cluster.directory, "key")}`);
-  tsctl(`backup-target create main --repository ${share} --password-secret key --cluster-keep last=1`);
+  tsctl(`backup-target create main --no-nightly --repository ${share} --password-secret key --cluster-keep last=1`);
 });
 test.afterEach.always((t) => {
   if (!t.passed) t.log(cluster.logs());
@@ -118,7 +118,7 @@ slowTest("a layer is stored once, and expires with its last backup; a lost one i
 
 slowTest("a target that is too small for the images still gets the state", (t) => {
   const small = smallDisk(join(cluster.directory, "small"));
-  tsctl(`backup-target create small --repository ${small} --password-secret key`);
+  tsctl(`backup-target create small --no-nightly --repository ${small} --password-secret key`);
   const { status, stderr } = backUp("small");
   t.is(status, 0, stderr);
   t.regex(oneLine(stderr), /was backed up, but without the images that were pushed to the cluster: .* is full/);

@@ -35,7 +35,7 @@ test("a manager comes back from a scheduled or an earlier backup, also with expi
     const share = join(directory, "share");
     mkdirSync(share);
     tsctl("secret", "create", "key", saved("key", KEY));
-    tsctl("backup-target", "create", "main", "--repository", share, "--password-secret", "key");
+    tsctl("backup-target", "create", "main", "--no-nightly", "--repository", share, "--password-secret", "key");
 
     const restore = (stateDir: string, flags: readonly string[] = [], key = KEY) => {
       const command = [DAEMON, "restore", "-d", stateDir, "--repository", share, ...flags];

@@ -41,7 +41,7 @@ test("what the workers have that is newer than the backup runs on until a person
     for (const folder of [share, data]) mkdirSync(folder);
     writeFileSync(join(directory, "key"), KEY);
     tsctl("secret create key", join(directory, "key"));
-    tsctl("backup-target create main --password-secret key --repository", share);
+    tsctl("backup-target create main --no-nightly --password-secret key --repository", share);
     tsctl("node update --availability drain host1");
     tsctl("node update --availability pause host3");
     create("db", 8001, `--mount source=rows,target=${data} -e ROWS=${data}/rows`);

@@ -23,7 +23,7 @@ test("a volume is restored in place, beside itself, on another node, and after i
     mkdirSync(repository);
     tsctl(`update --dispatcher-heartbeat ${heartbeatSeconds()}s`);
     tsctl("secret create key", key);
-    tsctl("backup-target create nas --password-secret key --repository", repository);
+    tsctl("backup-target create nas --no-nightly --password-secret key --repository", repository);
     tsctl("volume create --node host1 data");
     write("host1", "first");
     cluster.run("host1", ["chown", "70:70", folder("host1")]);

@@ -169,20 +169,48 @@ test("volume ls and inspect show a failed backup, and work when the leader canno
 test("create reminds of the key, and update keeps what it is not told to change", async (t) => {
   const { peer } = t.context;
   setBackups(t);
-  peer.overrides.set("putTarget", () => ({ warnings: [] }));
+  peer.overrides.set("putTarget", () => ({ warnings: [], nightlyVolumes: [] }));
   const flags = ["--repository", "/mnt/nas", "--password-secret", "key"];
   const { stdout, stderr } = await tsctl(peer, "backup-target", "create", "nas", ...flags);
   t.is(stdout, "nas\n");
-  t.regex(stderr, /^keep .*recovery key \(secret key\) outside the cluster.*state is not backed up.*\n$/);
+  t.regex(
+    stderr,
+    /^keep .*recovery key \(secret key\) outside the cluster.*\n.*state is not backed up.*\n.*only if it has the label/,
+  );
   await output(t, "backup-target", "update", "s3", "--cluster-schedule", "", "-o", "s3.region=a=b");
   const target = { ...overview().targets[0], clusterSchedule: "", options: { "s3.region": "a=b" } };
   t.deepEqual(peer.requests("putTarget")[1], { target, isUpdate: true });
 });
 
+test("create says what the nightly backups cover, and how large that is", async (t) => {
+  const { peer } = t.context;
+  const target = { ...overview().targets[0]!, isNightly: true, clusterSchedule: "30 3 * * *", timeZone: "" };
+  peer.overrides.set("getBackups", () => ({ ...overview(), targets: [target] }));
+  const nightlyVolumes = [
+    { name: "data", sizeBytes: 3 << 20, isTooLarge: false },
+    { name: "films", sizeBytes: 2 ** 34, isTooLarge: true },
+    { name: "mail", isTooLarge: false },
+  ];
+  peer.overrides.set("putTarget", () => ({ warnings: [], nightlyVolumes }));
+  const create = ["backup-target", "create", target.name, "--repository", "/mnt/nas", "--password-secret", "key"];
+  t.deepEqual((await tsctl(peer, ...create)).stderr.split("\n").slice(1, -2), [
+    `the cluster's state is backed up at "30 3 * * *" (UTC), and after each change`,
+    'pinned volumes without a schedule of their own are backed up at "0 3 * * *" (UTC): 2 volumes with at least 3 MiB',
+    "  data: 3 MiB",
+    "  films: 16 GiB; left out, because a volume above 10 GB needs the label tswarm.backup.schedule",
+    "  mail: not measured",
+  ]);
+  await tsctl(peer, ...create, "--no-nightly", "--cluster-schedule", "");
+  t.like(peer.requests("putTarget"), [
+    { target: { isNightly: undefined, clusterSchedule: "" } },
+    { target: { isNightly: false, clusterSchedule: "off" } },
+  ]);
+});
+
 test("--read-only and --take-over are sent to the leader, but not together", async (t) => {
   const { peer } = t.context;
   setBackups(t);
-  peer.overrides.set("putTarget", () => ({ warnings: [] }));
+  peer.overrides.set("putTarget", () => ({ warnings: [], nightlyVolumes: [] }));
   const update = (...flags: string[]) => tsctl(peer, "backup-target", "update", ...flags, "s3");
   t.is((await update("--read-only", "--take-over")).status, 2);
   for (const flag of ["--read-only", "--read-only=false", "--take-over"]) await update(flag);
@@ -207,8 +235,6 @@ test("bad input is refused by name", async (t) => {
     "backup create data --cluster": /^2 specify either VOLUME or --cluster/,
     "backup create --cluster --accept-size": /^2 --accept-size applies only to the backup of a volume/,
     "backup --target s3 ls": /^2 --target: put this flag after the subcommand "ls"/,
-    "volume create -l tswarm.backup.schedule=@daily data":
-      /^2 --label: tswarm.backup.schedule has no effect when it is set with/,
   };
   for (const [line, wanted] of Object.entries(refusals)) {
     const { status, stderr } = await tsctl(t.context.peer, ...line.split(" "));

@@ -120,7 +120,7 @@ test.before(async (t) => {
   }
   writeFileSync(pathOf("key"), randomBytes(32).toString("hex"));
   await tsctl(t, 0, "secret create key", pathOf("key"));
-  await tsctl(t, 0, "backup-target create nas --password-secret key --repository", pathOf("backups"));
+  await tsctl(t, 0, "backup-target create nas --no-nightly --password-secret key --repository", pathOf("backups"));
   await cluster.engines.load(makeImage({ tags: ["app:1"] }));
   const postgres = postgresImage("postgres:15");
   for (const host of ["host1", "host2"]) await cluster.engines.of(host).load(postgres);

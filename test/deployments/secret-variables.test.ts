@@ -109,7 +109,7 @@ test.before(async (t) => {
   writeFileSync(key, randomBytes(32).toString("hex"));
   mkdirSync(folder);
   tsctl("secret create key", key);
-  tsctl("backup-target create nas --password-secret key --repository", folder);
+  tsctl("backup-target create nas --no-nightly --password-secret key --repository", folder);
 });
 test.afterEach.always((t) => {
   if (!t.passed) t.log(cluster.logs());

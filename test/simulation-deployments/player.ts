@@ -20,7 +20,7 @@ export async function prepareCluster(site: Site): Promise<void> {
   const key = { annotations: { name: "key" }, data: Buffer.from("0123456789abcdef".repeat(4)) };
   await site.connection.call(ControlService.createSecret, { spec: SecretSpec.fromPartial(key) });
   for (const words of [
-    ["backup-target", "create", "main", "--repository", site.directory, "--password-secret", "key"],
+    ["backup-target", "create", "main", "--no-nightly", "--repository", site.directory, "--password-secret", "key"],
     ["ingress", "enable", "--detach", "--email", "ada@shop.test", "--acme-directory", "https://127.0.0.1:1/"],
   ]) {
     const command = site.run("tsctl", words);

@@ -114,7 +114,16 @@ step("a backup that is restored on another node", async () => {
   writeFileSync(key, `${"0123456789abcdef".repeat(4)}\n`);
   mkdirSync(repository);
   await tsctl("secret", "create", "key", key);
-  await tsctl("backup-target", "create", "main", "--repository", repository, "--password-secret", "key");
+  await tsctl(
+    "backup-target",
+    "create",
+    "main",
+    "--no-nightly",
+    "--repository",
+    repository,
+    "--password-secret",
+    "key",
+  );
   await tsctl("service", "rm", "shop_side");
   await tsctl("backup", "create", "shop_queues");
   await tsctl("backup", "restore", "shop_queues", "--to", "host1", "--force");

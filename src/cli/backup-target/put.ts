@@ -1,7 +1,8 @@
 /** Implements `tsctl backup-target create` and `update`. The leader checks the values, and tries them on the repository. */
 import type { Command } from "commander";
-import { BackupsService, BackupTarget } from "../../api/generated/tswarm/v1/backups.js";
-import { DEFAULT_KEEP } from "../../model/backups/labels.js";
+import { BackupsService, BackupTarget, type NightlyVolume } from "../../api/generated/tswarm/v1/backups.js";
+import { DEFAULT_KEEP, NO_SCHEDULE } from "../../model/backups/labels.js";
+import { NIGHTLY_STATE_SCHEDULE } from "../../model/backups/nightly.js";
 import { FILE_PURPOSES } from "../../model/backups/repository-settings.js";
 import { findBackups, getBackups } from "../../operations/backups/calls.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
@@ -12,6 +13,7 @@ import { printChanged } from "../render/list.js";
 import { visible } from "../render/table.js";
 import { printWarnings } from "../render/warnings.js";
 import { splitPair } from "../values/pair.js";
+import { coverageLines } from "./coverage-text.js";
 import { targetNamed } from "./targets.js";
 
 const createTarget: Action = async (invocation) => {
@@ -27,29 +29,39 @@ const createTarget: Action = async (invocation) => {
       '--password-secret is required; this flag names a secret with the password that encrypts the backups (the recovery key); create a password with "openssl rand -hex 32 > recovery.key", and keep a copy outside the cluster; to store the password for --password-secret backup-key, run "tsctl secret create backup-key recovery.key"',
     );
   }
-  await putTarget(invocation, target, false);
-  const stored = (await findBackups(await invocation.connect()))?.targets.find((one) => one.name === name);
-  if (stored?.isReadOnly) return;
-  const { passwordSecret, clusterSchedule, timeZone } = target;
-  const state =
-    clusterSchedule === ""
-      ? "the cluster's state is not backed up without --cluster-schedule"
-      : `the cluster's state is backed up at "${clusterSchedule}" (${timeZone || "UTC"})`;
-  const key = `keep a copy of the recovery key (secret ${passwordSecret}) outside the cluster; without that key, no backup can be restored after the cluster is lost`;
-  invocation.terminal.writeError(`${visible(`${key}; ${state}`)}\n`);
+  // For the leader, an empty schedule of a new target asks for the default.
+  const clusterSchedule = invocation.flags.clusterSchedule === "" ? NO_SCHEDULE : target.clusterSchedule;
+  const { stored, volumes } = await putTarget(invocation, { ...target, clusterSchedule }, false);
+  if (stored.isReadOnly) return;
+  const key = `keep a copy of the recovery key (secret ${target.passwordSecret}) outside the cluster; without that key, no backup can be restored after the cluster is lost`;
+  printLines(invocation, [key, ...coverageLines(stored, volumes)]);
 };
 
 const updateTarget: Action = async (invocation) => {
   const change = readChange(new FlagReader(invocation.flags));
-  const stored = targetNamed(await getBackups(await invocation.connect()), invocation.args[0] ?? "");
-  await putTarget(invocation, change(stored), true);
+  const before = targetNamed(await getBackups(await invocation.connect()), invocation.args[0] ?? "");
+  const { stored, volumes } = await putTarget(invocation, change(before), true);
+  if (stored.isNightly && !before.isNightly) printLines(invocation, coverageLines(stored, volumes));
 };
 
-async function putTarget(invocation: Invocation, target: BackupTarget, isUpdate: boolean): Promise<void> {
+function printLines({ terminal }: Invocation, lines: readonly string[]): void {
+  terminal.writeError(lines.map((line) => `${visible(line)}\n`).join(""));
+}
+
+interface PutResult {
+  /** With the defaults that the leader has added. */
+  readonly stored: BackupTarget;
+  readonly volumes: readonly NightlyVolume[];
+}
+
+async function putTarget(invocation: Invocation, target: BackupTarget, isUpdate: boolean): Promise<PutResult> {
   const connection = await invocation.connect();
   const call = connection.call(BackupsService.putTarget, { target, isUpdate }, invocation.settings.longTimeoutMs);
-  printWarnings(invocation.terminal, (await call).warnings);
+  const { warnings, nightlyVolumes } = await call;
+  printWarnings(invocation.terminal, warnings);
   printChanged(invocation, [{ id: target.name, name: target.name }], "name");
+  const stored = (await findBackups(connection))?.targets.find(({ name }) => name === target.name);
+  return { stored: stored ?? target, volumes: nightlyVolumes };
 }
 
 const FILE_SECRET_FORM = `PURPOSE=SECRET, such as ca-cert=my-secret; PURPOSE is what restic uses the secret for, and is one of ${Object.keys(FILE_PURPOSES).join(", ")}`;
@@ -74,6 +86,7 @@ function readChange(flags: FlagReader): (target: BackupTarget) => BackupTarget {
     timeZone: text("--time-zone") ?? target.timeZone,
     clusterKeep: text("--cluster-keep") ?? target.clusterKeep,
     isReadOnly,
+    isNightly: flags.switched("--nightly"),
     takesOver,
   });
 }
@@ -108,8 +121,16 @@ function addTargetFlags(command: Command): Command {
       repeated,
     )
     .option("-o, --option <key=value>", "Set an extended option of restic (repeatable)", repeated)
-    .option("--cluster-schedule <cron>", "When to back up the cluster's state (default: never)")
-    .option("--time-zone <zone>", "Time zone of that schedule (default: UTC)")
+    .option(
+      "--nightly",
+      "Back up the pinned volumes that have no schedule here each night (the default for the first writable target)",
+    )
+    .option("--no-nightly", "Back up only what has a schedule")
+    .option(
+      "--cluster-schedule <cron>",
+      `When to back up the cluster's state, or ${NO_SCHEDULE} (default: "${NIGHTLY_STATE_SCHEDULE}" with --nightly, otherwise ${NO_SCHEDULE})`,
+    )
+    .option("--time-zone <zone>", "Time zone of that schedule, and of the nightly backups (default: UTC)")
     .option("--cluster-keep <rules>", `Which backups of the cluster's state to keep, or all (default: ${DEFAULT_KEEP})`)
     .option(
       "--read-only",
@@ -133,8 +154,7 @@ Example:
   tsctl secret create recovery-key recovery.key
   tsctl secret create s3-keys s3.env
   tsctl backup-target create offsite --repository s3:s3.example.com/shop \\
-    --password-secret recovery-key --env-secret s3-keys \\
-    --cluster-schedule '0 4 * * *'`,
+    --password-secret recovery-key --env-secret s3-keys`,
   run: createTarget,
 };
 

@@ -42,6 +42,10 @@ function rowOf({ statuses }: BackupOverview, target: BackupTarget): Row {
   };
 }
 
+function isNightly(target: BackupTarget): boolean {
+  return Boolean(target.isNightly && !target.isReadOnly);
+}
+
 /** The keys are documented and must not change. */
 function rowJson(row: Row): Record<string, unknown> {
   return {
@@ -57,6 +61,7 @@ function rowJson(row: Row): Record<string, unknown> {
     clusterBackup: statusJson(row.cluster),
     volumes: row.volumes.map(({ volume }) => volume),
     readOnly: row.isReadOnly ?? false,
+    nightly: isNightly(row),
   };
 }
 
@@ -106,6 +111,7 @@ const inspectTargets: Action = async (invocation) => {
       TimeZone: row.timeZone,
       ClusterKeep: row.clusterKeep,
       ReadOnly: row.isReadOnly ?? false,
+      Nightly: isNightly(row),
     }),
     describe: async (row) => describe(row, overview.makerId ?? "", invocation.terminal.now()),
   });
@@ -117,6 +123,7 @@ function describe(row: Row, makerId: string, nowMs: number): string {
     ["Name", row.name],
     ["Repository", row.repository],
     ["Access", row.isReadOnly ? "read-only" : ""],
+    ["Nightly", isNightly(row) ? "backs up the pinned volumes that have no schedule" : ""],
     ["Own maker ID", shortMakerId(makerId)],
     ["Taken over", row.takeOverMs ? utcText(row.takeOverMs) : ""],
     ["Password secret", row.passwordSecret],

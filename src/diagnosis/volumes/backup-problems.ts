@@ -6,6 +6,7 @@ import { compareTimes, humanDuration, timestampMs, utcText } from "../../api/tim
 import { getOrAdd } from "../../async/get-or-add.js";
 import { backupState, isFinalPass } from "../../model/backups/health.js";
 import { BACKUP_LABEL, NO_SCHEDULE } from "../../model/backups/labels.js";
+import { NIGHTLY_SCHEDULE } from "../../model/backups/nightly.js";
 import { say } from "../../model/findings/finding.js";
 import { splitOutput } from "../../model/status/program-output.js";
 import { restorableVolume } from "../../operations/backups/restores.js";
@@ -21,7 +22,7 @@ import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot
 import { findingOf, type SourceFinding } from "../explain/explanation.js";
 import { nodesNamedIn, type ServiceCase } from "../facts.js";
 import { updateService } from "../next-step.js";
-import type { Problem } from "../problem.js";
+import type { NextStep, Problem } from "../problem.js";
 import { CLUSTER, joinProblems, MAX_ALIKE, namedSubject, readable, serviceSubject, tsctl } from "../wording.js";
 
 /** For how long a backup may keep its services stopped. */
@@ -57,8 +58,6 @@ export function backupProblems(snapshot: ClusterSnapshot, nowMs: number): readon
 function missingBackups(snapshot: ClusterSnapshot): readonly Problem[] {
   const names = snapshot.backups?.volumesWithoutBackups ?? [];
   if (names.length === 0) return [];
-  const service = snapshot.pins?.uses.find(({ volume }) => volume === names[0])?.serviceName;
-  const label = `${BACKUP_LABEL.schedule}=0 3 * * *`;
   return [
     {
       kind: "backup-missing",
@@ -67,9 +66,15 @@ function missingBackups(snapshot: ClusterSnapshot): readonly Problem[] {
       subject: CLUSTER,
       summary: `${names.length === 1 ? "a pinned volume has" : `${names.length} pinned volumes have`} no backup: ${nameList(names)}`,
       cause: `no schedule is set; for data that needs no backup, set ${BACKUP_LABEL.schedule}=${NO_SCHEDULE}`,
-      command: service ? updateService(service, "--label-add", label) : tsctl("backup create", names[0]!),
+      command: schedulingStep(snapshot, names[0]!),
     },
   ];
+}
+
+function schedulingStep({ pins }: ClusterSnapshot, name: string): NextStep {
+  const service = pins?.uses.find(({ volume }) => volume === name)?.serviceName;
+  const label = `${BACKUP_LABEL.schedule}=${NIGHTLY_SCHEDULE}`;
+  return service ? updateService(service, "--label-add", label) : tsctl("backup create", name);
 }
 
 function problemOf(snapshot: ClusterSnapshot, status: BackupStatus, nowMs: number): Problem | undefined {
@@ -111,7 +116,7 @@ function problemOf(snapshot: ClusterSnapshot, status: BackupStatus, nowMs: numbe
     summary,
     cause,
     output: kind === "failed" ? output : undefined,
-    command,
+    command: status.isTooLarge ? schedulingStep(snapshot, volume) : command,
     sinceMs,
     dependsOn: isOfRun ? blamed : [],
   };

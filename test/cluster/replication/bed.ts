@@ -91,7 +91,16 @@ export class Bed {
     await this.tsctl("secret", "create", "recovery-key", join(folder, "recovery.key"));
     const share = join(cluster.directory, "backups");
     mkdirSync(share);
-    await this.tsctl("backup-target", "create", "main", "--repository", share, "--password-secret", "recovery-key");
+    await this.tsctl(
+      "backup-target",
+      "create",
+      "main",
+      "--no-nightly",
+      "--repository",
+      share,
+      "--password-secret",
+      "recovery-key",
+    );
     await this.tsctl(
       ...["service", "create", "--detach", "--name", "writer", "--constraint", `node.hostname==${APPLICATION}`],
       ...["--network", database.network, "--env", `PASSWORD=${passwords[0]}`],

@@ -48,6 +48,8 @@ export class BackupWorld {
   /** Called before each step. It may throw, or return false to leave the step unfinished. */
   onStep: (request: ResticStepRequest) => boolean | undefined = () => true;
   bytes = 1000;
+  /** What the nodes measure. Other volumes take too long. */
+  readonly sizes = new Map<string, number>();
   /** What a check finds. It gets the id of the newest snapshot. */
   damage: (newestId: string) => Partial<Damage> | undefined = () => undefined;
   warnings: string[] = [];
@@ -191,8 +193,9 @@ export class BackupWorld {
     if (this.volumes.silent.has(nodeId)) throw new StatusError(status.UNAVAILABLE, `node ${nodeId} does not answer`);
     if (path === ResticService.step.path) return this.#step(request as ResticStepRequest);
     const { name } = request as VolumeListRequest;
+    const usage = this.sizes.has(name) ? { sizeBytes: this.sizes.get(name)! } : undefined;
     return {
-      volumes: this.volumes.copies(name).includes(nodeId) ? [NodeVolume.fromPartial({ name })] : [],
+      volumes: this.volumes.copies(name).includes(nodeId) ? [NodeVolume.fromPartial({ name, usage })] : [],
       problem: "",
     };
   }

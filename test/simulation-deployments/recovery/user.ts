@@ -27,7 +27,16 @@ export class User {
   async prepare(): Promise<void> {
     const { directory } = this.cluster;
     await this.cluster.createSecret("key", "0123456789abcdef".repeat(4));
-    await this.#succeed(["backup-target", "create", "main", "--repository", directory, "--password-secret", "key"]);
+    await this.#succeed([
+      "backup-target",
+      "create",
+      "main",
+      "--no-nightly",
+      "--repository",
+      directory,
+      "--password-secret",
+      "key",
+    ]);
     const acme = ["--email", "ada@shop.test", "--acme-directory", "https://127.0.0.1:1/"];
     await this.#succeed(["ingress", "enable", "--detach", ...acme]);
   }

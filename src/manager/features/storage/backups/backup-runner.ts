@@ -3,6 +3,7 @@
 import { type BackupRun, BackupRun_Phase as Phase } from "../../../../api/generated/tswarm/v1/backups.js";
 import { type ResticProgress, ResticService, ResticStepRequest } from "../../../../api/generated/tswarm/v1/restic.js";
 import { subjectText } from "../../../../model/backups/health.js";
+import { tooLargeText } from "../../../../model/backups/nightly.js";
 import { withoutOutput } from "../../../../model/status/program-output.js";
 import { StatusError } from "../../../../rpc/status-error.js";
 import type { StoreReader } from "../../../../store/tables.js";
@@ -10,6 +11,7 @@ import type { Transaction } from "../../../../store/transaction.js";
 import { scrubbed } from "../../../events/wording.js";
 import { CALL_RETRY_MS, CALL_TIMEOUT_MS, isTemporary, nodeError, type Operation } from "../volumes/operation-driver.js";
 import { noteFaulty } from "./bad-backups.js";
+import { noteSize, sizeLimitOf } from "./nightly-sizes.js";
 import { notEndedText, type ResticStep, type StepDependencies } from "./node-steps.js";
 import { isRunning, RUNS, recordOf, TARGETS } from "./records.js";
 import { repositoryOf } from "./repositories.js";
@@ -80,7 +82,11 @@ export class BackupRunner implements Operation {
       this.#heardMs = store.clock.now();
       if ((answer.progress?.bytes ?? 0) !== (this.#progress?.bytes ?? 0)) this.#progressMs = this.#heardMs;
       this.#progress = answer.progress;
-      if (!answer.isDone) return 0;
+      if (!answer.isDone) {
+        const readBytes = step.$case === "prepare" ? (answer.progress?.bytes ?? 0) : 0;
+        if (run.hasSizeLimit && readBytes > sizeLimitOf(record)) await this.#giveUpTooLarge(run, readBytes);
+        return 0;
+      }
       await this.#write(run, (tx, nowMs) => {
         if (step.$case === "check") noteCheck(tx, run, step.value, answer.damage, clock.now());
         return afterStep(run, answer, tx, nowMs);
@@ -94,6 +100,14 @@ export class BackupRunner implements Operation {
       });
     }
     return 0;
+  }
+
+  /** Ends the nightly backup of a volume that has too many files to be measured beforehand. */
+  #giveUpTooLarge(run: BackupRun, readBytes: number): Promise<void> {
+    return this.#write(run, (tx, nowMs) => {
+      noteSize(tx, run, readBytes);
+      return { ...failedRun(run, tooLargeText(readBytes), nowMs), isCanceled: true };
+    });
   }
 
   /** Has the node end what it may still be doing. One that is out of reach does so by itself after a while. */

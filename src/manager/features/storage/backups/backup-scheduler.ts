@@ -10,18 +10,30 @@ import type { Selector } from "../../../../store/watch-hub.js";
 import type { Dependencies } from "../../../dependencies.js";
 import type { Reconciler } from "../../../loop/control-loop.js";
 import { PINS } from "../volumes/records.js";
+import { MAX_MEASURED, measureVolumes } from "./nightly-sizes.js";
+import type { StepDependencies } from "./node-steps.js";
 import { BACKUPS, RUNS, recordOf, subjectKey, TARGETS } from "./records.js";
 import { newRun, recordRun } from "./run-start.js";
 import { type Clocks, type DueRun, nextGroup, planRecords, upcomingRuns } from "./schedule-plan.js";
-import { wantedSubjects } from "./scheduled-subjects.js";
+import { type WantedSubject, wantedSubjects } from "./scheduled-subjects.js";
 import { withDueTime } from "./timetable.js";
 
-type SchedulerDependencies = Dependencies<"store" | "clock" | "random" | "nodeId">;
+type SchedulerDependencies = Dependencies<"store" | "clock" | "random" | "nodeId"> & Pick<StepDependencies, "caller">;
+
+/** The next change of the store, the volumes to measure first, or else when to look again. */
+interface Plan {
+  readonly change?: (tx: Transaction) => void;
+  readonly unmeasured?: readonly WantedSubject[];
+  readonly wakeMs?: number;
+}
 
 /** The longest pause. Timers do not notice a clock that is set, and old records are looked for on the way. */
 const MAX_PAUSE_MS = 60_000;
 /** The limit on records that one transaction changes. */
 const MAX_CHANGES = 50;
+/** How old the size of a volume with a limit may be: when its backup begins, and for `tsctl why`. */
+const FRESH_SIZE_MS = 5 * 60_000;
+const KNOWN_SIZE_MS = 3_600_000;
 
 export class BackupScheduler implements Reconciler {
   readonly name = "backup schedules";
@@ -30,6 +42,8 @@ export class BackupScheduler implements Reconciler {
   readonly #loopClock: Clock;
   /** The services with labels of backups. Most clusters have few, and the others cost nothing. */
   readonly #labelled = new Set<string>();
+  /** When each volume with a limit was last measured in this term. */
+  readonly #measuredMs = new Map<string, number>();
 
   constructor(dependencies: SchedulerDependencies, loopClock: Clock) {
     this.#loopClock = loopClock;
@@ -43,7 +57,7 @@ export class BackupScheduler implements Reconciler {
   noticed(events: readonly StoreEvent[]): boolean {
     let isDue = false;
     for (const event of events) {
-      if (event.kind === "resource") isDue ||= event.object.kind !== PINS.kind || this.#labelled.size > 0;
+      if (event.kind === "resource") isDue = true;
       if (event.kind !== "service") continue;
       const { id, spec } = event.object;
       if (this.#labelled.delete(id)) isDue = true;
@@ -57,14 +71,30 @@ export class BackupScheduler implements Reconciler {
   async reconcile(): Promise<number | undefined> {
     const { store } = this.#deps;
     for (;;) {
-      const { change, wakeMs } = store.view((read) => this.#plan(read));
-      if (!change) return wakeMs;
-      await store.update((tx) => this.#plan(tx).change?.(tx));
+      const { change, unmeasured, wakeMs } = store.view((read) => this.#plan(read));
+      if (unmeasured) await this.#measure(unmeasured.slice(0, MAX_MEASURED));
+      else if (change) await store.update((tx) => this.#plan(tx).change?.(tx));
+      else return wakeMs;
     }
   }
 
-  /** Returns the next change of the store, or else when to look again. */
-  #plan(read: StoreReader): { readonly change?: (tx: Transaction) => void; readonly wakeMs?: number } {
+  async #measure(subjects: readonly WantedSubject[]): Promise<void> {
+    await measureVolumes(this.#deps, subjects);
+    const nowMs = this.#loopClock.steady();
+    for (const [volume, atMs] of this.#measuredMs) if (nowMs > atMs + KNOWN_SIZE_MS) this.#measuredMs.delete(volume);
+    for (const { volume } of subjects) this.#measuredMs.set(volume, nowMs);
+  }
+
+  /** Returns the plan to measure the volumes whose sizes are too old; undefined if there are none. */
+  #measuring(subjects: readonly WantedSubject[], maxAgeMs: number): Plan | undefined {
+    const sinceMs = this.#loopClock.steady() - maxAgeMs;
+    const unmeasured = subjects.filter(
+      ({ volume, hasSizeLimit }) => hasSizeLimit && (this.#measuredMs.get(volume) ?? -Infinity) < sinceMs,
+    );
+    return unmeasured.length > 0 ? { unmeasured } : undefined;
+  }
+
+  #plan(read: StoreReader): Plan {
     if (TARGETS.all(read).length + RUNS.all(read).length === 0) return {};
     const now = { hostMs: this.#deps.clock.now(), clusterMs: this.#deps.store.clock.now() };
     const subjects = wantedSubjects(
@@ -87,7 +117,12 @@ export class BackupScheduler implements Reconciler {
     const upcoming = upcomingRuns(read, subjects, now);
     const due = upcoming.filter(({ atMs }) => atMs <= now.hostMs);
     const group = nextGroup(read, due, now.hostMs);
-    if (group.length > 0) return { change: (tx) => this.#beginRuns(tx, group, now) };
+    if (group.length > 0) {
+      const members = group.map(({ subject }) => subject);
+      return this.#measuring(members, FRESH_SIZE_MS) ?? { change: (tx) => this.#beginRuns(tx, group, now) };
+    }
+    const measuring = this.#measuring(subjects, KNOWN_SIZE_MS);
+    if (measuring) return measuring;
     // What is due and has to wait is looked at again when a run or a pin changes, and after the longest pause.
     const next = upcoming.find(({ atMs }) => atMs > now.hostMs);
     return { wakeMs: this.#loopClock.now() + Math.ceil(Math.min((next?.atMs ?? Infinity) - now.hostMs, MAX_PAUSE_MS)) };
@@ -97,10 +132,13 @@ export class BackupScheduler implements Reconciler {
     const { random, nodeId: selfId } = this.#deps;
     const groupId = newObjectId(random);
     for (const { subject, attempt } of group) {
-      const { volume, target, labels } = subject;
-      const request = { id: newObjectId(random), groupId, attempt, volume, target, selfId, now };
-      BACKUPS.put(tx, withDueTime(subject, recordOf(tx, subject), now.hostMs));
-      recordRun(tx, newRun(tx, request, labels));
+      const { volume, target, labels, hasSizeLimit } = subject;
+      const record = recordOf(tx, subject);
+      // Nobody has said that this volume has data, so an empty first backup is no problem.
+      const acceptsSize = (hasSizeLimit && !record.last) || undefined;
+      const request = { id: newObjectId(random), groupId, attempt, volume, target, selfId, now, acceptsSize };
+      BACKUPS.put(tx, withDueTime(subject, record, now.hostMs));
+      recordRun(tx, { ...newRun(tx, request, labels), hasSizeLimit });
     }
   }
 }

@@ -14,7 +14,7 @@ import type { Reconciler } from "../../../loop/control-loop.js";
 import { isRunning, newestRun, RUNS, recordOf, TARGETS } from "./records.js";
 import { newRun, recordRun } from "./run-start.js";
 import { type Clocks, nextRun, RETRY_MS } from "./schedule-plan.js";
-import { type WantedSubject, wantedSubjects } from "./scheduled-subjects.js";
+import { stateSubjects, type WantedSubject } from "./scheduled-subjects.js";
 import { DIGESTED, stateDigest } from "./state-digest.js";
 
 type ChangeDependencies = Dependencies<"store" | "clock" | "random" | "nodeId">;
@@ -67,7 +67,7 @@ export class ChangeBackups implements Reconciler {
 
 /** Lists the scheduled backups of the state whose last one lacks a change. */
 function targetsBehind(read: StoreReader): readonly WantedSubject[] {
-  const subjects = wantedSubjects(read, []);
+  const subjects = stateSubjects(read);
   const digest = subjects.length > 0 ? stateDigest(read) : "";
   return subjects.filter((subject) => recordOf(read, subject).stateDigest !== digest);
 }

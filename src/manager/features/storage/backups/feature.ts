@@ -34,6 +34,7 @@ const HAS_TARGET =
   "Docker's managers make no backups, and would let any service mount the secret with the target's recovery key";
 const IS_SCHEDULED =
   "its backups are scheduled, and Docker's nodes make no backups; move the volume to another host, or remove the schedule";
+const IS_NIGHTLY = "its nightly backups end, because Docker's nodes make no backups";
 
 interface Leader extends LeaderPart {
   readonly backups: LeaderBackups;
@@ -61,10 +62,9 @@ export const BACKUPS: Feature<Leader> = {
           isRefusal: true,
         };
       }
-      const scheduled = backups?.statuses.filter(({ schedule }) => schedule !== "").map(({ volume }) => volume);
-      for (const volume of new Set(worker ? scheduled : [])) {
-        if (pinOf(volume)?.nodeId === worker?.id)
-          yield { subject: `volume ${volume}`, text: IS_SCHEDULED, isRefusal: true };
+      for (const { volume, schedule, isNightly, isTooLarge } of worker ? (backups?.statuses ?? []) : []) {
+        if (schedule !== "" && !isTooLarge && pinOf(volume)?.nodeId === worker?.id)
+          yield { subject: `volume ${volume}`, text: isNightly ? IS_NIGHTLY : IS_SCHEDULED, isRefusal: !isNightly };
       }
     },
   },

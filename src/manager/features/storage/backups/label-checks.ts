@@ -92,7 +92,9 @@ function checkCoverage(read: StoreReader, service: Service): void {
   }
   const covered = uses.filter((use) => whyNotCovered(use, service, read) === undefined);
   const ofService = backupLabelsOf(spec?.annotations?.labels);
-  const coversNothing = hasBackupLabels(ofService) && covered.length === 0;
+  // The exemption also holds for data that the leader pins later.
+  const onlyExempts = isDeepStrictEqual(ofService, { [BACKUP_LABEL.schedule]: NO_SCHEDULE });
+  const coversNothing = hasBackupLabels(ofService) && !onlyExempts && covered.length === 0;
   const uncovered = (coversNothing ? uses : labelled).find((use) => !covered.includes(use));
   if (uncovered) throw invalidArgument(`volume ${uncovered.name} ${whyNotCovered(uncovered, service, read)}, ${only}`);
   if (coversNothing) {
@@ -134,7 +136,8 @@ export function backupWarnings(read: StoreReader, service: Service, survey: Surv
       return [
         `volume ${name} may be created on a node that cannot back it up, unless a constraint excludes that node; ${risk}`,
       ];
-    if (before.get(name)?.policy?.schedule && !policy?.schedule) return [`volume ${name} will no longer be backed up`];
+    if (before.get(name)?.policy?.schedule && !policy?.schedule && !subjects.has(name))
+      return [`volume ${name} will no longer be backed up`];
     const { found } = survey(name);
     const copy = found.get(PINS.get(read, name)?.nodeId ?? "") ?? [...found.values()][0];
     // Warn of labels on the volume itself, which are ignored, unless services have labelled it before.

@@ -34,8 +34,10 @@ import { BackupRunner } from "./backup-runner.js";
 import { BackupScheduler } from "./backup-scheduler.js";
 import { ChangeBackups } from "./change-backups.js";
 import { makerAt, ownMakerId } from "./maker-identity.js";
+import { measureVolumes } from "./nightly-sizes.js";
 import { listSnapshots, type StepDependencies } from "./node-steps.js";
 import { backupOverview, shownRun } from "./overview.js";
+import { nightlyTarget } from "./policies.js";
 import { checkWritable } from "./read-only-targets.js";
 import { isRunning, RUNS } from "./records.js";
 import { targetFor, targetForBackup } from "./repositories.js";
@@ -43,6 +45,7 @@ import { failedRun } from "./run-plan.js";
 import { startRequestedRun } from "./run-start.js";
 import { writeRun } from "./run-writes.js";
 import type { Clocks } from "./schedule-plan.js";
+import { wantedSubjects } from "./scheduled-subjects.js";
 import { putTarget, removeTarget } from "./targets.js";
 import { verifyBackups } from "./verification.js";
 import type { VolumeCatalog } from "./volume-catalog.js";
@@ -97,10 +100,18 @@ export class LeaderBackups {
   }
 
   async putTarget(request: PutTargetRequest, cause?: Cause): Promise<PutTargetResponse> {
+    const { store } = this.#options;
+    const before = store.view(nightlyTarget)?.name;
     const warnings = await putTarget(this.#options, request, cause);
+    const nightly = store.view((read) =>
+      nightlyTarget(read)?.name === before ? [] : wantedSubjects(read).filter(({ isNightly }) => isNightly),
+    );
     // A deployment that follows at once is warned of volumes that have backups there.
     const listed = await this.#options.catalog?.listVolumes({ target: request.target!.name });
-    return { warnings: listed?.problem ? [...warnings, listed.problem] : warnings };
+    return {
+      warnings: listed?.problem ? [...warnings, listed.problem] : warnings,
+      nightlyVolumes: await measureVolumes(this.#options, nightly),
+    };
   }
 
   async removeTarget(request: RemoveTargetRequest, cause?: Cause): Promise<object> {

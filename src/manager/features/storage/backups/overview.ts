@@ -7,11 +7,11 @@ import {
 } from "../../../../api/generated/tswarm/v1/backups.js";
 import { compareTimes, timestampMs, timestampOf } from "../../../../api/time.js";
 import { hasBackupFailed } from "../../../../model/backups/health.js";
-import { BACKUP_LABEL, NO_SCHEDULE } from "../../../../model/backups/labels.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import { isRehearsal } from "../../../state-restore.js";
 import { PINS } from "../volumes/records.js";
 import { withLoader } from "./dump-loader.js";
+import { volumesInNeed } from "./nightly-policies.js";
 import { volumePolicies } from "./policies.js";
 import { BACKUPS, newestRun, recordOf, subjectKey, TARGETS } from "./records.js";
 import { restorableVolumes } from "./restorable.js";
@@ -32,7 +32,7 @@ export function backupOverview(read: StoreReader, now: Clocks): BackupOverview {
     ...others.flatMap((record) => unscheduledStatus(record, read)),
   ].map((status) => ({ ...withLoader(status, read), run: status.run && byHostClock(status.run, now) }));
   const canBackUp = TARGETS.all(read).some((one) => !one.isReadOnly);
-  const inNeed = canBackUp ? volumesInNeed(read) : [];
+  const inNeed = canBackUp ? volumesInNeed(read, volumePolicies(read)) : [];
   const needed = new Set(canBackUp && !isRehearsal(read) ? ["", ...inNeed] : []);
   const statuses = [...Map.groupBy(found, ({ volume }) => volume)].flatMap(([volume, own]) =>
     withAges(own, needed.has(volume), now.hostMs),
@@ -46,18 +46,6 @@ export function backupOverview(read: StoreReader, now: Clocks): BackupOverview {
     volumesWithoutBackups: inNeed.filter((name) => !known.has(name)),
     restorable: { volumes: restorableVolumes(read, now.hostMs) },
   };
-}
-
-/** Lists the pinned volumes in use, without those whose labels say that they need no backup. */
-function volumesInNeed(read: StoreReader): readonly string[] {
-  const policies = volumePolicies(read);
-  const isExempt = (name: string) => policies.get(name)?.labels[BACKUP_LABEL.schedule]?.trim() === NO_SCHEDULE;
-  return PINS.all(read)
-    .filter(
-      ({ nodeId, hasData, serviceIds }) => nodeId !== "" && hasData && serviceIds.some((id) => read.get("service", id)),
-    )
-    .flatMap(({ name }) => (isExempt(name) ? [] : name))
-    .sort();
 }
 
 /**
@@ -113,9 +101,16 @@ function statusOf(record: BackupRecord, read: StoreReader, labelling: readonly s
 }
 
 function scheduledStatus(subject: WantedSubject, read: StoreReader, now: Clocks): BackupStatus {
-  const { schedule, timeZone, problem, labels } = subject;
+  const { schedule, timeZone, problem, labels, isNightly, isTooLarge } = subject;
   const record = recordOf(read, subject);
-  const status = { ...statusOf(record, read, labels?.serviceIds ?? []), schedule, timeZone, problem };
+  const status = {
+    ...statusOf(record, read, labels?.serviceIds ?? []),
+    schedule,
+    timeZone,
+    problem,
+    isNightly,
+    isTooLarge,
+  };
   if (schedule === "") return status;
   const hasBegun = record.schedule === scheduleKey(subject);
   const nextMs = hasBegun ? nextRun(subject, record, status.run, now).atMs : nextTimeMs(subject, now.hostMs);

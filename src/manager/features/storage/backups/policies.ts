@@ -1,5 +1,6 @@
 /** Merges the backup labels of all services that mount a volume into its policy. It only reads the store. */
 import type { Service } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
+import type { BackupTarget } from "../../../../api/generated/tswarm/v1/backups.js";
 import { getOrAdd } from "../../../../async/get-or-add.js";
 import {
   BACKUP_LABEL,
@@ -122,12 +123,19 @@ function merged(
   return { labels, conflict };
 }
 
-/** Returns the name of the target that is meant, and why it cannot be used. @param named empty for the only writable one, or the only one */
+/** Returns the target that backs up the volumes without a schedule. */
+export function nightlyTarget(read: StoreReader): BackupTarget | undefined {
+  return TARGETS.all(read).find(({ isNightly, isReadOnly }) => isNightly && !isReadOnly);
+}
+
+/** Returns the name of the target that is meant, and why it cannot be used. @param named empty for the nightly one, the only writable one, or the only one */
 export function chosenTarget(read: StoreReader, named: string): { readonly target: string; readonly problem: string } {
   if (named !== "") {
     const problem = `backup target ${named} does not exist; create it with "tsctl backup-target create ${named}"`;
     return { target: named, problem: TARGETS.get(read, named) ? "" : problem };
   }
+  const nightly = nightlyTarget(read);
+  if (nightly) return { target: nightly.name, problem: "" };
   const writable = TARGETS.all(read).filter(({ isReadOnly }) => !isReadOnly);
   const names = (writable.length > 0 ? writable : TARGETS.all(read)).map(({ name }) => name);
   if (names.length === 1) return { target: names[0]!, problem: "" };

@@ -7,9 +7,11 @@ import {
 } from "../../../../api/generated/tswarm/v1/backups.js";
 import type { Repository } from "../../../../api/generated/tswarm/v1/restic.js";
 import { subjectText } from "../../../../model/backups/health.js";
-import { BACKUP_LABEL, parseKeep, TARGET_NAME } from "../../../../model/backups/labels.js";
+import { BACKUP_LABEL, NO_SCHEDULE, parseKeep, TARGET_NAME } from "../../../../model/backups/labels.js";
+import { NIGHTLY_STATE_SCHEDULE } from "../../../../model/backups/nightly.js";
 import { checkLocation, repositoryLocation } from "../../../../model/backups/repository.js";
 import { BackupSettingError } from "../../../../model/backups/setting-error.js";
+import { DATA_DEFAULTS_LEVEL } from "../../../../model/nodes/levels.js";
 import {
   alreadyExists,
   failedPrecondition,
@@ -21,6 +23,8 @@ import type { Cause } from "../../../../store/cause.js";
 import { nameKey, type StoreReader } from "../../../../store/tables.js";
 import type { Transaction } from "../../../../store/transaction.js";
 import { orInvalid } from "../../../calls/refusals.js";
+import { requireLevel } from "../../../cluster-level.js";
+import { mayBeginDefault } from "../../../derived-defaults.js";
 import { checkManagers } from "../../../docker-guards/docker-managers.js";
 import { addExtension, type RecordWriter } from "../../../resource-records.js";
 import { isRehearsal } from "../../../state-restore.js";
@@ -46,8 +50,9 @@ export async function putTarget(
 ): Promise<readonly string[]> {
   const { store, clock, nodeId } = dependencies;
   if (!asked) throw invalidArgument("invalid argument: the target is missing");
-  checkSettings(asked);
-  const { takesOver = false, ...settings } = asked;
+  const wantsNoState = asked.clusterSchedule === NO_SCHEDULE;
+  const { takesOver = false, ...settings } = { ...asked, ...(wantsNoState && { clusterSchedule: "" }) };
+  checkSettings(settings);
   if (takesOver && asked.isReadOnly)
     throw invalidArgument(
       "--take-over cannot be used on a read-only backup target, because it makes this cluster write backups there; leave out either --take-over or --read-only",
@@ -58,6 +63,7 @@ export async function putTarget(
   const wanted: BackupTarget = {
     ...settings,
     isReadOnly: takesOver ? false : (asked.isReadOnly ?? wasReadOnly),
+    isNightly: asked.isNightly ?? before?.isNightly,
     takeOverMs: kept?.takeOverMs,
     knowsMakers: kept ? kept.knowsMakers : true,
   };
@@ -77,9 +83,34 @@ export async function putTarget(
     if (takesOver || others !== "") checkManagers(tx, nodeId, "a target with another cluster's backups");
     for (const { kind } of [TARGETS, RUNS, BACKUPS]) addExtension(tx, kind);
     if (!kept) forgetRecords(tx, target.name);
-    TARGETS.put(tx, target);
-    return [...warnings, ...(kept ? [] : placeWarnings(tx, target)), ...scheduleWarnings(tx, target)];
+    const ofDefault = storeTarget(tx, target, { isNightly: asked.isNightly, wantsNoState });
+    return [...warnings, ...ofDefault, ...(kept ? [] : placeWarnings(tx, target)), ...scheduleWarnings(tx, target)];
   }, cause);
+}
+
+interface NightlyChoice {
+  /** Undefined if the request does not say. */
+  readonly isNightly: boolean | undefined;
+  readonly wantsNoState: boolean;
+}
+
+/** Stores a target. The cluster's first writable one becomes the nightly one, of which there is at most one. @returns warnings @throws StatusError */
+function storeTarget(tx: Transaction, target: BackupTarget, choice: NightlyChoice): readonly string[] {
+  const { name, isReadOnly } = target;
+  if (choice.isNightly) {
+    requireLevel(tx, DATA_DEFAULTS_LEVEL, "--nightly");
+    if (isReadOnly) throw failedPrecondition(`backup target ${name} would be read-only, so it cannot be --nightly`);
+  }
+  const isFirst = !isReadOnly && target.isNightly === undefined && TARGETS.all(tx).every((one) => one.isReadOnly);
+  if (!choice.isNightly && !(isFirst && mayBeginDefault(tx))) {
+    TARGETS.put(tx, target);
+    const later = `nightly backups have not begun, because the cluster has Docker's nodes or has not finished its upgrade; to begin them afterwards, run "tsctl backup-target update --nightly ${name}"`;
+    return isFirst ? [later] : [];
+  }
+  for (const other of TARGETS.all(tx)) if (other.isNightly) TARGETS.put(tx, { ...other, isNightly: undefined });
+  const clusterSchedule = target.clusterSchedule || (choice.wantsNoState ? "" : NIGHTLY_STATE_SCHEDULE);
+  TARGETS.put(tx, { ...target, isNightly: true, clusterSchedule });
+  return [];
 }
 
 /** @throws StatusError (INVALID_ARGUMENT) */
@@ -189,10 +220,15 @@ export function removeTarget(tx: Transaction, { name, force }: RemoveTargetReque
   if (!force) {
     checkIdle(tx, name, ", or use --force");
     const naming = [...volumePolicies(tx)].find(([, { policy }]) => policy?.target === name)?.[0];
-    const volume = naming ?? wantedSubjects(tx).find((one) => one.target === name && one.volume !== "")?.volume;
+    const subject = wantedSubjects(tx).find((one) => one.target === name && one.volume !== "");
+    const volume = naming ?? subject?.volume;
+    const remedy =
+      !naming && subject?.isNightly
+        ? 'move the nightly backups with "tsctl backup-target update --nightly OTHER-TARGET"'
+        : "change the volume's backup labels";
     if (volume)
       throw failedPrecondition(
-        `cannot remove the backup target, because volume ${volume} is backed up to ${name}; change the volume's backup labels, or use --force`,
+        `cannot remove the backup target, because volume ${volume} is backed up to ${name}; ${remedy}, or use --force`,
       );
   }
   for (const run of RUNS.all(tx).filter((one) => one.target === name && isRunning(one))) {
