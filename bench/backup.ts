@@ -42,7 +42,16 @@ async function measure(): Promise<readonly Figure[]> {
   mkdirSync(share);
   writeFileSync(key, randomBytes(32).toString("hex"));
   cluster.control(["secret", "create", "key", key]);
-  cluster.control(["backup-target", "create", "main", "--repository", share, "--password-secret", "key"]);
+  cluster.control([
+    "backup-target",
+    "create",
+    "main",
+    "--no-nightly",
+    "--repository",
+    share,
+    "--password-secret",
+    "key",
+  ]);
   const first = await round(true);
   const later: Round[] = [];
   const stopping: Round[] = [];

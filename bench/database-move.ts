@@ -84,7 +84,16 @@ function createBackupTarget(): void {
   mkdirSync(share);
   writeFileSync(key, randomBytes(32).toString("hex"));
   cluster.control(["secret", "create", "key", key]);
-  cluster.control(["backup-target", "create", "main", "--repository", share, "--password-secret", "key"]);
+  cluster.control([
+    "backup-target",
+    "create",
+    "main",
+    "--no-nightly",
+    "--repository",
+    share,
+    "--password-secret",
+    "key",
+  ]);
 }
 
 function figuresOf(what: string, rounds: readonly Round[], target = ""): readonly Figure[] {

@@ -44,10 +44,6 @@ services:
       test: pg_isready --host 127.0.0.1 --username miniflux
       interval: 5s
       start_period: 1m
-    deploy:
-      labels:
-        # docs/backup.md switches this on.
-        tswarm.backup.schedule: ${BACKUP_SCHEDULE:-off}
 
 networks:
   back: {}

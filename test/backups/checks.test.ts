@@ -34,7 +34,7 @@ test("a backup that is reported as good can be restored", async (t) => {
     writeFileSync(key, "0123456789abcdef".repeat(4));
     mkdirSync(share);
     tsctl("secret create key", key);
-    tsctl("backup-target create main --password-secret key --repository", share);
+    tsctl("backup-target create main --no-nightly --password-secret key --repository", share);
     cluster.control(new Postgres(directory, { name: "db", runtime: "process", port: 5432 }).createArguments(1));
     await untilRows(0);
     t.is(sql(`INSERT INTO commits SELECT generate_series(1, ${ROWS})`).status, 0);

@@ -22,7 +22,10 @@ test("a backup that succeeds, and one that fails, show in the commands, the metr
     writeFileSync(key, randomBytes(32).toString("hex"));
     mkdirSync(folder);
     tsctl("secret create key", key);
-    tsctl("backup-target create nas --password-secret key --cluster-schedule @yearly --repository", folder);
+    tsctl(
+      "backup-target create nas --no-nightly --password-secret key --cluster-schedule @yearly --repository",
+      folder,
+    );
     const mount = "--mount source=data,target=/mnt --label tswarm.backup.schedule=@yearly";
     tsctl(`service create --name db ${mount} -- sh -c`, "date >/mnt/started; exec sleep 1000000");
 

@@ -33,7 +33,9 @@ test("no prune deletes the volumes of a task that a backup has stopped, and up m
     writeFileSync(path("key"), KEY);
     mkdirSync(path("nas"));
     tsctl(`secret create key ${path("key")}`);
-    tsctl(`backup-target create nas --password-secret key --cluster-schedule @yearly --repository ${path("nas")}`);
+    tsctl(
+      `backup-target create nas --no-nightly --password-secret key --cluster-schedule @yearly --repository ${path("nas")}`,
+    );
 
     const mounts = "--mount source=data,target=/data --mount source=logs,target=/logs --label tswarm.backup.stop=true";
     tsctl(`service create --name db ${mounts} --stop-grace-period 3m --no-resolve-image --pull never --image db:1`);

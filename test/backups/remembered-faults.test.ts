@@ -21,7 +21,7 @@ test("kills and damage are remembered, and a deleted repository is created again
     writeFileSync(key, "0123456789abcdef".repeat(4));
     mkdirSync(share);
     tsctl("secret create key", key);
-    tsctl("backup-target create main --password-secret key --repository", share);
+    tsctl("backup-target create main --no-nightly --password-secret key --repository", share);
     const stop = "--stop-grace-period 1s --label tswarm.backup.stop=true";
     tsctl(`service create --name db ${stop} --mount source=db,target=/srv -- sh -c`, STUBBORN);
 

@@ -34,7 +34,7 @@ test("a new leader finishes a scheduled backup of two volumes, which restic open
     writeFileSync(key, `${KEY}\r\n`);
     mkdirSync(folder);
     tsctl("secret create key", key);
-    tsctl("backup-target create nas --password-secret key --repository", folder);
+    tsctl("backup-target create nas --no-nightly --password-secret key --repository", folder);
     t.regex(outcome("service create --name thief --secret key -- sleep 1").stderr, /only managers may have it/);
     t.regex(outcome("secret rm key").stderr, /in use by backup target nas/);
 

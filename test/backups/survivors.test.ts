@@ -94,7 +94,7 @@ test("what the workers have that is newer than the backup runs on until a person
     t.log(cluster.outcome(["why"]).stdout);
     // The probes of the new manager's tunnels take some seconds.
     await cluster.until("why names nothing else", () =>
-      problems().every(({ kind }) => kind === "held-after-recovery" || kind === "backup-missing"),
+      problems().every(({ kind }) => ["held-after-recovery", "backup-missing", "drain-restored"].includes(kind)),
     );
     await cluster.stopDaemon("host3");
     await cluster.startDaemon("host3");

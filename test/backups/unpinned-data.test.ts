@@ -24,7 +24,7 @@ test("files in anonymous volumes and bind mounts are kept or named", async (t) =
     writeFileSync(key, "0123456789abcdef0123456789abcdef");
     mkdirSync(folder);
     await tsctl(cluster, "secret create key", key);
-    await tsctl(cluster, "backup-target create nas --password-secret key --repository", folder);
+    await tsctl(cluster, "backup-target create nas --no-nightly --password-secret key --repository", folder);
     await tsctl(cluster, "cluster update --task-history-limit 1");
     await database(t, cluster);
     await processTask(t, cluster);

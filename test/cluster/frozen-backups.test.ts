@@ -80,7 +80,7 @@ test("backups end no connection and have all earlier commits, and a killed daemo
     const postgres = new Postgres(cluster.directory, { name: "postgres", runtime: "container", port: 5432 });
     await tsctl("secret", "create", "key", key);
     await Promise.all([
-      tsctl("backup-target", "create", "main", "--repository", share, "--password-secret", "key"),
+      tsctl("backup-target", "create", "main", "--no-nightly", "--repository", share, "--password-secret", "key"),
       tsctl(...postgres.createArguments(1, ...STRICT_HEALTH)),
       tsctl(
         ...["service", "create", "--name", "sqlite", "--publish", "7000:7000", "--mount", "source=sqlite,target=/mnt"],

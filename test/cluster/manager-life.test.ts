@@ -164,6 +164,11 @@ test("managers are promoted, demoted, lost, replaced, forced, locked; tasks go o
     // Use a new name, because the write that was tried without a quorum may have been committed.
     t.like(story.run("host1", create("late")), { status: 0, stderr: "" }, "changes work again");
     t.deepEqual(story.answers("host1"), tasks);
+    const advice = () => oneLine(story.run("host1", ["why"]).stdout);
+    await cluster.until("why names both dropped managers", () =>
+      ["host2", "host4"].every((host) => advice().includes(`tsctl node demote ${host}`)),
+    );
+    t.notRegex(advice(), /start it first|systemctl status/);
     const lostId = cluster.nodeId("host2");
     cluster.leave("host2");
     await cluster.startDaemon("host2", ...(await cluster.joinFlags("host1", "manager")));

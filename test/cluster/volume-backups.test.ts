@@ -11,7 +11,7 @@ test("a volume is backed up by schedule and by hand, its service outlives a fail
     mkdirSync(share!);
     writeFileSync(key!, "0123456789abcdef".repeat(4));
     tsctl("secret", "create", "key", key!);
-    tsctl("backup-target", "create", "main", "--repository", share!, "--password-secret", "key");
+    tsctl("backup-target", "create", "main", "--no-nightly", "--repository", share!, "--password-secret", "key");
 
     // The task writes its last row as it stops. While the file "fault" exists it also takes the repository away, which fails the final pass.
     const repository = join(share!, "volume-data");

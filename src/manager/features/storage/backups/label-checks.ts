@@ -24,7 +24,7 @@ import {
   PIN_LABEL,
   pinnedTargets,
 } from "../../../../model/volumes/volume-directories.js";
-import { slotUser, type VolumeUse, volumeUses } from "../../../../model/volumes/volume-use.js";
+import { type VolumeUse, volumeUses } from "../../../../model/volumes/volume-use.js";
 import { readWorkload } from "../../../../model/workload.js";
 import { invalidArgument } from "../../../../rpc/status-error.js";
 import type { StoreReader } from "../../../../store/tables.js";
@@ -32,6 +32,7 @@ import { orInvalid } from "../../../calls/refusals.js";
 import type { ServiceWrite } from "../../../control/hooks.js";
 import { readConstraints } from "../../../scheduler/requirements.js";
 import type { Survey } from "../volumes/node-survey.js";
+import { replicaUser } from "../volumes/own-volumes.js";
 import { PINS } from "../volumes/records.js";
 import { volumeNamesOf } from "../volumes/volume-users.js";
 import { loadWarnings } from "./dump-loader.js";
@@ -78,9 +79,9 @@ function checkValues(labels: Labels, where: string): void {
 }
 
 function checkCoverage(read: StoreReader, service: Service): void {
-  const { id, spec } = service;
+  const { spec } = service;
   const only = "and only named volumes that are pinned to a node are backed up";
-  const uses = volumeUses(slotUser(id, spec, 1));
+  const uses = volumeUses(replicaUser(read, service, 1));
   const labelled = uses.filter((use) => hasBackupLabels(use.labels));
   const mounts = readWorkload(spec?.task).settings.mounts.filter(({ volumeOptions }) =>
     hasBackupLabels(volumeOptions?.labels),
@@ -108,11 +109,13 @@ function checkCoverage(read: StoreReader, service: Service): void {
 
 /** Lists the volumes of a task that the service's dump stands for. Their files are not backed up. */
 function dumpedVolumes(read: StoreReader, service: Service): readonly string[] {
-  const { id, spec } = service;
+  const { spec } = service;
   if (spec?.annotations?.labels[BACKUP_LABEL.dump] === undefined) return [];
   const isExempt = ({ labels }: VolumeUse) =>
     BACKUP_LABEL.dump in labels || BACKUP_LABEL.live in labels || labels[BACKUP_LABEL.schedule] === NO_SCHEDULE;
-  const uses = volumeUses(slotUser(id, spec, 1)).filter((use) => !isExempt(use) && !whyNotCovered(use, service, read));
+  const uses = volumeUses(replicaUser(read, service, 1)).filter(
+    (use) => !isExempt(use) && !whyNotCovered(use, service, read),
+  );
   return [...new Set(uses.map(({ name }) => name))];
 }
 
@@ -168,9 +171,9 @@ function uncoveredMounts(
   service: Service,
   policies: ReadonlyMap<string, VolumePolicy>,
 ): readonly string[] {
-  const { id, spec } = service;
+  const { spec } = service;
   if (!usesBackupLabels(spec)) return [];
-  const uses = volumeUses(slotUser(id, spec, 1));
+  const uses = volumeUses(replicaUser(read, service, 1));
   const left = writableMounts(spec).filter(({ target, volumeOptions }) => {
     const use = uses.find((one) => one.target === target);
     if (volumeOptions?.labels[BACKUP_LABEL.schedule] === NO_SCHEDULE || use?.kind === "per-node") return false;
