@@ -1,5 +1,4 @@
 /** Creates a cluster's first target, with a real node that measures its volumes. test/manager/backups has the nights. */
-import { randomBytes } from "node:crypto";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
@@ -15,7 +14,10 @@ test("the first target covers the state and the pinned volumes, and says how lar
     const mounts =
       "--mount source=data,target=/mnt --mount source=cache,target=/srv,volume-label=tswarm.backup.schedule=off";
     tsctl(`service create --name db --update-monitor 100ms ${mounts} -- sleep 1000`);
-    writeFileSync(join(tsctl("volume inspect --format {{.Mountpoint}} data").trim(), "rows"), randomBytes(3 << 20));
+    writeFileSync(
+      join(tsctl("volume inspect --format {{.Mountpoint}} data").trim(), "rows"),
+      Buffer.alloc(3 << 20, "row"),
+    );
     const backups = () => JSON.parse(tsctl("volume inspect --format json data"))[0].backup;
 
     const { stderr } = cluster.outcome([

@@ -60,7 +60,7 @@ test("backups of volumes alone make a new target read-only, and the cluster's ow
   await target.backUp(production);
   t.true((await target.join()).backups.getBackups().targets[0]!.isReadOnly);
   await production.backups.removeTarget({ name: "nas", force: true });
-  t.deepEqual(await production.putTarget(), []);
+  t.deepEqual(await production.putTarget({ isNightly: false }), []);
 });
 
 test("clusters that both write keep and restore their own backups", async (t) => {
