@@ -47,6 +47,7 @@ import { keptVolumeProblem } from "./volumes/kept-volumes.js";
 import { moveProblems } from "./volumes/move-problems.js";
 import { secondServerProblems } from "./volumes/second-servers.js";
 import { writerProblem } from "./volumes/two-writers.js";
+import { untiedDirectoryProblem } from "./volumes/untied-directories.js";
 import { leftVolumeProblems } from "./volumes/unused-copies.js";
 
 const table = <Kind extends string>(kinds: Record<Kind, KindRules>): Readonly<Record<Kind, KindRules>> => kinds;
@@ -103,6 +104,7 @@ export const KINDS = table({
   rehearsal: { inCluster: rehearsalProblem },
   "ignored-label": { inCluster: objectLabelProblems, inService: serviceLabelProblems },
   "anonymous-data": { inService: anonymousProblem },
+  "directory-untied": { inService: untiedDirectoryProblem },
   "replica-started-empty": { inService: keptVolumeProblem },
   "files-missing": { inService: missingFileProblem },
   "handover-unfinished": { inService: handoverProblem },

@@ -118,22 +118,17 @@ async function rebalancing(t: ExecutionContext, cluster: Cluster): Promise<void>
 
 async function bindMounts(t: ExecutionContext, cluster: Cluster): Promise<void> {
   const data = join(cluster.directory, "files");
-  const file = join(cluster.directory, "key");
   mkdirSync(data);
   const create = (name: string, source: string, ...flags: readonly string[]) => {
     const mount = ["--mount", `type=bind,source=${source},target=/data`];
     return tsctl(cluster, "service create --name", name, ...mount, ...flags, ...IMAGE, "sleep", "1000");
   };
-  const warning = /the data in \S+\/files is on one node's disk.* tswarm\.volume\.pin=\/data/;
-  t.regex(await create("loose", data), warning);
-  t.notRegex(await create("file", file, "--detach"), /one node's disk/);
-  t.notRegex(await create("tied", data, "--detach", "--constraint", "node.hostname==host1"), /one node's disk/);
-  await tsctl(cluster, "service rm file tied");
+  await create("loose", data);
 
   // The other node has fewer tasks, and would get the replacement of a task without data.
   const { node } = running(cluster, "loose")[0]!;
   await tsctl(cluster, `service create --name load --replicas 2 --constraint node.hostname==${node} -- sleep 1000`);
-  t.notRegex(await tsctl(cluster, "service update --force loose"), warning);
+  await tsctl(cluster, "service update --force loose");
   t.is(running(cluster, "loose")[0]!.node, node);
   t.regex(
     await tsctl(cluster, "node update --availability drain", node),

@@ -1,9 +1,11 @@
 /** Tests when tsctl warns of data in a bind mount that nothing ties to its node. */
+
 import { Service } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { Mount_Type as MountType } from "../../src/api/generated/docker/swarmkit/v1/types.js";
+import { ListPinsResponse } from "../../src/api/generated/tswarm/v1/volume_pins.js";
 import { FindDirectoriesResponse } from "../../src/api/generated/tswarm/v1/volumes.js";
 import { openConnection } from "../../src/client/open-connection.js";
-import { bindWarnings, leftByDrain } from "../../src/operations/volumes/left-data-warnings.js";
+import { leftByDrain } from "../../src/operations/volumes/left-data-warnings.js";
 import { HOST1, id, taskOf } from "./fixtures.js";
 import { test } from "./shop.js";
 
@@ -45,7 +47,7 @@ const CASES: readonly (readonly [string, Settings, boolean])[] = [
   ["the label of a cache", { labels: { "tswarm.volume.scope": "per-node" } }, false],
 ];
 
-test("a deployment and a drain warn of a local directory that nothing ties the service to", async (t) => {
+test("a drain warns of a local directory that nothing ties the service to", async (t) => {
   const { peer } = t.context;
   const connection = openConnection({ kind: "unix", path: peer.socket }, { timeoutMs: 60_000 });
   t.teardown(() => connection.close());
@@ -65,14 +67,12 @@ test("a deployment and a drain warn of a local directory that nothing ties the s
   for (const [what, settings, warns] of CASES) {
     const service = serviceOf(settings);
     use(service);
-    const lines = [
-      ...(await bindWarnings(connection, service.spec!, undefined)),
-      ...(await leftByDrain(connection, HOST1, false)),
-    ];
-    t.is(lines.filter((line) => line.includes("tswarm.volume.pin=/data")).length, warns ? 2 : 0, what);
-    t.is(lines.length, warns ? 2 : 0, what);
+    const lines = await leftByDrain(connection, HOST1, false);
+    t.is(lines.filter((line) => line.includes("tswarm.volume.pin=/data")).length, warns ? 1 : 0, what);
+    t.is(lines.length, warns ? 1 : 0, what);
   }
-  const { spec } = serviceOf({});
-  t.deepEqual(await bindWarnings(connection, spec!, spec), []);
-  t.is((await bindWarnings(connection, serviceOf({ image: "db:2" }).spec!, spec)).length, 1);
+  use(serviceOf({}));
+  const directories = [{ serviceId: id("db"), path: "/srv/db", nodeId: HOST1.id, isTied: true }];
+  peer.overrides.set("listPins", () => ListPinsResponse.fromPartial({ derived: { directories } }));
+  t.deepEqual(await leftByDrain(connection, HOST1, false), [], "a directory that ties its service");
 });

@@ -1,4 +1,5 @@
 /** Tests what `node retire --restore` plans for the data and the services of the dead node h2. */
+
 import test from "ava";
 import { Node, Service, Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
@@ -11,7 +12,7 @@ import {
 import { VolumeRestore } from "../../src/api/generated/tswarm/v1/restores.js";
 import { ListPinsResponse } from "../../src/api/generated/tswarm/v1/volume_pins.js";
 import { timestampOf } from "../../src/api/time.js";
-import { dataOn, type NodeFacts } from "../../src/cli/node/retire-data.js";
+import { dataOn, type NodeFacts, writtenOn } from "../../src/cli/node/retire-data.js";
 import { volumeGroups } from "../../src/cli/node/retire-groups.js";
 import { retirementRefusal, retirementText } from "../../src/cli/node/retire-plan.js";
 import { hostAddresses } from "../../src/cli/node/retire-probes.js";
@@ -332,4 +333,24 @@ test("up does not wait for a node that is down or removed", (t) => {
   const held = pins.pins.map((pin) => ({ ...pin, recoveryDoubt: { nodeId: "h3" } }));
   const wanted = services.map(({ id, spec }) => ({ name: id, spec }) as StackService);
   t.deepEqual(lostNodeTexts(wanted, held, NODES), [], "no backup is advised over a newer copy");
+});
+
+test("a directory that a service has written to keeps its node, and is lost only by consent", (t) => {
+  const known = factsOf({ services: "app plain rw:/srv/files" });
+  const written = { serviceId: "app", serviceName: "app", path: "/srv/files", nodeId: "h2", nodeName: "h2" };
+  const factsWith = (isTied: boolean): NodeFacts => {
+    const derived = { directories: [{ ...written, isTied, isLeft: false }], soleServers: [] };
+    return { ...known, pins: { ...known.pins, derived } };
+  };
+  for (const facts of [factsWith(true), factsWith(false)]) {
+    const directories = writtenOn("h2", facts.pins);
+    t.regex(
+      retirementRefusal({ ...facts, node: node("h2"), volumes: [], directories, isOnlyWayIn: false }) ?? "",
+      /^service app has written to \/srv\/files on h2, .*"tsctl volume pin hostdir--srv--files --node NODE"/,
+    );
+  }
+  const tied = factsWith(true);
+  const planWith = (accepted: readonly string[]) => planRecovery(tied, dataOn(tied), new Map(), accepted);
+  t.like(planWith([]), { data: [{ name: "/srv/files", fate: "open" }], removesNode: false });
+  t.like(planWith(["/srv/files"]), { data: [{ fate: "given-up" }], removesNode: true });
 });

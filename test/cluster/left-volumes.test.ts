@@ -30,8 +30,8 @@ test("files that are left behind are named, whatever the program", async (t) => 
       return tsctl(`stack deploy ${flags} -c ${file} ${stack}`, [], expected);
     };
 
-    tsctl("service create --name app --mount source=rows,target=/mnt --mount source=unwritten,target=/srv --", WRITER);
-    tsctl("service scale app=3");
+    const mounts = "--mount source=rows,target=/mnt --mount source=unwritten,target=/srv";
+    tsctl(`service create --name app --replicas 3 ${mounts} --`, WRITER);
     t.deepEqual(left(), []);
     const warnings = tsctl("service scale app=1").match(/warning: .*/g) ?? [];
     t.regex(warnings.join("\n"), /^warning: volume rows has files on nodes host\d, host\d, where no task .*$/);

@@ -1,4 +1,5 @@
 /** Serves the calls that create, list and remove the volumes of this node. */
+
 import { status } from "@grpc/grpc-js";
 import { type NodeVolume, VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
 import { timestampOf } from "../../api/time.js";
@@ -12,6 +13,7 @@ import { lookForFiles } from "./has-files.js";
 import { findDirectories, localFiles } from "./local-directories.js";
 import type { NodeVolumes } from "./node-volumes.js";
 import { measureVolumes, type VolumeUsage } from "./volume-usage.js";
+import { findFiles } from "./written-directories.js";
 
 /** How long a list may wait for the sizes of its volumes. */
 const USAGE_LIMIT_MS = 5000;
@@ -74,9 +76,11 @@ export function volumeAccess(volumes: NodeVolumes, noHostAccess = false, listene
       await withStatusErrors(volumes.removeWithEndedUsers(name));
       return {};
     }),
-    unaryHandler(VolumeAccessService.findDirectories, ({ paths, takesFiles }) =>
-      findDirectories(noHostAccess ? [] : paths, takesFiles),
-    ),
+    unaryHandler(VolumeAccessService.findDirectories, async ({ paths, takesFiles, writtenWithinMs }) => {
+      const allowed = noHostAccess ? [] : paths;
+      if (writtenWithinMs === undefined) return findDirectories(allowed, takesFiles);
+      return { local: [], missing: [], files: await findFiles(allowed, writtenWithinMs) };
+    }),
     unaryHandler(VolumeAccessService.findUsers, async (question) => ({
       containers: await withStatusErrors(volumes.standaloneUsers(question)),
       listeners: listeners(),

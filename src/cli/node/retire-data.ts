@@ -1,7 +1,9 @@
 /** Lists the data that services and projects have on a node. The module is pure. */
+
 import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { RecordedPath } from "../../api/generated/tswarm/v1/stack_records.js";
+import type { WrittenDirectory } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { tiedNode } from "../../model/nodes/node-ties.js";
 import { volumeName } from "../../model/stacks/project-volumes.js";
 import { hasEnded } from "../../model/task-states.js";
@@ -51,6 +53,11 @@ export function dataOn(facts: NodeFacts): readonly NodeData[] {
   return [...pinned, ...unpinnedData(facts, pinned)];
 }
 
+/** Lists the directories on a node that services have written to, and have not left. */
+export function writtenOn(nodeId: string, { derived }: Pins): readonly WrittenDirectory[] {
+  return derived?.directories.filter((one) => one.nodeId === nodeId && !one.isLeft) ?? [];
+}
+
 function pinnedData({ node, pins, paths }: NodeFacts): readonly NodeData[] {
   return heldBy(node.id, pins).map(({ name: volume, services }) => {
     const path = paths.find(({ project, name, inPlace }) =>
@@ -73,11 +80,17 @@ function unpinnedData({ node, services, tasks, pins, paths }: NodeFacts, pinned:
   for (const service of services) {
     const user = serviceName(service);
     const isTied = tiedNode(service.spec) === node.id;
-    const waits = isTied || pinned.some((one) => one.services.includes(user));
+    const hasFilesHere = writtenOn(node.id, pins).some((one) => one.serviceId === service.id && one.isTied);
+    const waits = isTied || hasFilesHere || pinned.some((one) => one.services.includes(user));
     const own = tasks.filter((task) => task.serviceId === service.id && !hasEnded(task));
     // What a global service keeps on each node is of no use without that node.
     if (!waits && (own.length === 0 || tasksAtOnce(service.spec) === undefined)) continue;
-    const binds = [...unpinnedBinds(service.spec).map(({ source }) => source), ...(isTied ? readPaths(service) : [])]
+    const written = writtenOn(node.id, pins).flatMap((one) => (one.serviceId === service.id ? one.path : []));
+    const binds = [
+      ...written,
+      ...unpinnedBinds(service.spec).map(({ source }) => source),
+      ...(isTied ? readPaths(service) : []),
+    ]
       .map(cleanPath)
       .filter((path) => !isPinned(path))
       .map((path) => places.find(({ name }) => isWithin(path, name))?.name ?? path);

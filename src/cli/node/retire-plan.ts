@@ -1,4 +1,5 @@
 /** Decides whether a node can be retired, and says what that will do. The module is pure. */
+
 import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import {
@@ -6,6 +7,7 @@ import {
   RaftMemberStatus_Reachability as Reachability,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { DrainPlan } from "../../api/generated/tswarm/v1/drains.js";
+import type { WrittenDirectory } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { attempt } from "../../async/attempt.js";
 import { isDown } from "../../diagnosis/facts.js";
 import { nodeMatches, parseConstraints } from "../../model/constraint.js";
@@ -13,6 +15,7 @@ import { acceptsTasks } from "../../model/nodes/node-state.js";
 import { retireCommand, tiedNode } from "../../model/nodes/node-ties.js";
 import { hasEnded } from "../../model/task-states.js";
 import { counted } from "../../model/text/format.js";
+import { leavingAdvice } from "../../model/volumes/written-directories.js";
 import { nameList } from "../../operations/name-list.js";
 import { nodeName, serviceName } from "../../operations/objects.js";
 import type { NodeData } from "./retire-data.js";
@@ -27,6 +30,8 @@ export interface RetirementFacts {
   readonly volumes: readonly string[];
   /** What else services and projects keep on the node. It does not move. */
   readonly unpinned?: readonly NodeData[];
+  /** The directories on the node that services have written to, and still use. */
+  readonly directories?: readonly WrittenDirectory[];
   /** Whether this command can reach the cluster only through the node's own manager. */
   readonly isOnlyWayIn: boolean;
   /** What the leader expects of the drain; undefined when the leader is Docker's. */
@@ -38,13 +43,14 @@ export const isManager = ({ spec, managerStatus }: Node): boolean =>
 
 /** Returns why the node cannot be retired; undefined if it can. */
 export function retirementRefusal(facts: RetirementFacts): string | undefined {
-  const { node, nodes, volumes, isOnlyWayIn, plan } = facts;
+  const { node, nodes, volumes, directories = [], isOnlyWayIn, plan } = facts;
   const name = nodeName(node) || node.id;
   const others = nodes.filter(({ id }) => id !== node.id);
   if (others.length === 0) return `${name} is the only node; to end the cluster, run "tsctl leave --force" on it`;
   if (isDown(node)) {
     const isDrained = node.spec?.availability === Availability.DRAIN;
-    const isNeeded = volumes.length > 0 || facts.services.some(({ spec }) => tiedNode(spec) === node.id);
+    const isNeeded =
+      volumes.length + directories.length > 0 || facts.services.some(({ spec }) => tiedNode(spec) === node.id);
     // A node that has left in an interrupted run is drained, and holds nothing.
     if (isDrained && !isManager(node) && !isNeeded) return undefined;
     const commands =
@@ -61,6 +67,9 @@ export function retirementRefusal(facts: RetirementFacts): string | undefined {
   }
   if (isOnlyWayIn)
     return `this command reaches the cluster only through ${name}; connect to another manager, and run the command again`;
+  const [directory] = directories;
+  if (directory)
+    return `service ${directory.serviceName} has written to ${directory.path} on ${name}, and those files would not move with it; ${leavingAdvice(directory.path)}`;
   return plan ? planRefusal(plan) : constraintRefusal(facts);
 }
 

@@ -1,4 +1,5 @@
 /** Carries out the plan of `tsctl node retire --restore`. Each step can be repeated. */
+
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import type { Node, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { RecordedPath } from "../../api/generated/tswarm/v1/stack_records.js";
@@ -8,6 +9,7 @@ import { withoutTie } from "../../model/nodes/node-ties.js";
 import { withEachPath } from "../../model/stacks/stack-record.js";
 import { serverMounts } from "../../model/volumes/server-mounts.js";
 import { withSideFiles } from "../../model/volumes/side-files.js";
+import { directoryVolumeName } from "../../model/volumes/volume-directories.js";
 import { atMostOneSetting } from "../../model/volumes/volume-use.js";
 import type { Connection } from "../../operations/connection.js";
 import { untilConverged } from "../../operations/convergence/until-converged.js";
@@ -21,7 +23,7 @@ import type { Invocation } from "../invocation.js";
 import { followOperation, tell } from "../volume/follow-operation.js";
 import { restoreText, waitForRestore } from "../volume/restore-wait.js";
 import { askRestore } from "./retire-backups.js";
-import type { NodeFacts } from "./retire-data.js";
+import { type NodeFacts, writtenOn } from "./retire-data.js";
 import { isManager } from "./retire-plan.js";
 import type { BackupAnswer, PlannedData, PlannedService, RecoveryPlan } from "./retire-restore-plan.js";
 import { afterRemoval, demote, STEP_TIMEOUT_MS } from "./retire-steps.js";
@@ -55,6 +57,11 @@ export async function runRecovery(
     for (const { volume, project } of givenUp) {
       if (project || !pins.pins.some((pin) => pin.name === volume && pin.nodeId === node.id)) continue;
       await connection.call(VolumePinsService.release, { name: volume! }, invocation.settings.longTimeoutMs);
+    }
+    for (const path of new Set(writtenOn(node.id, pins).map((one) => one.path))) {
+      if (!givenUp.some((one) => one.name === path)) continue;
+      const request = { name: directoryVolumeName(path) };
+      await connection.call(VolumePinsService.release, request, invocation.settings.longTimeoutMs);
     }
     // Lifting a tie is an update, which fails if the new task crashes for want of its database.
     const first = plan.services.filter((one) => isAwaited(one, false) && isRestoredServer(one.service, plan));

@@ -27,7 +27,7 @@ import { printWarnings } from "../render/warnings.js";
 import { wrap } from "../render/wrap.js";
 import { followOperation, tell } from "../volume/follow-operation.js";
 import { drainWithVolumes } from "./move-volumes.js";
-import { dataOn } from "./retire-data.js";
+import { dataOn, writtenOn } from "./retire-data.js";
 import { observeNode } from "./retire-facts.js";
 import { refuseNewestCopies } from "./retire-holds.js";
 import { isManager, planRefusal, type RetirementFacts, retirementRefusal, retirementText } from "./retire-plan.js";
@@ -133,7 +133,9 @@ async function observe({ settings }: Invocation, connection: Connection, node: N
   const volumes = heldBy(node.id, pins).map(({ name }) => name);
   const plan = await askDrainPlan(connection, node.id, isDown(node) ? [] : volumes, settings.longTimeoutMs);
   const unpinned = dataOn(known).filter(({ volume }) => volume === undefined);
-  return { node, nodes, services, tasks, volumes, unpinned, isOnlyWayIn, plan };
+  // The leader has looked into the directories for its plan.
+  const directories = writtenOn(node.id, await listPins(connection));
+  return { node, nodes, services, tasks, volumes, unpinned, directories, isOnlyWayIn, plan };
 }
 
 /** A pin without a service may name a volume that is gone, but one that a service uses has stayed for its siblings' sake. */

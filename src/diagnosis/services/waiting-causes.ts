@@ -1,6 +1,6 @@
 /** Explains why tasks wait for a volume, for an old task to stop, or for an address. This module is pure. */
 
-import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { askedTarget } from "../../model/ingress/http-targets.js";
 import { adviceFor } from "../../model/network/address-pressure.js";
@@ -36,6 +36,7 @@ export function heldCause({ snapshot, service }: ServiceCase, task: Task): Cause
   }
   const holderId = awaited?.nodeId ?? snapshot.pins?.pins.find(({ name }) => name === volume)?.nodeId;
   const node = snapshot.nodes.get(holderId ?? "") ?? [...snapshot.nodes.values()].find((n) => nodeName(n) === hostname);
+  if (kind === "directory") return directoryCause({ snapshot, service }, said, node);
   const inspect = volume ? tsctl("volume inspect", volume) : tsctl("service ps --no-trunc", serviceName(service));
   const restore = restoreAdvice(snapshot, volume);
   if (restore && kind === "node-removed") {
@@ -67,6 +68,22 @@ export function heldCause({ snapshot, service }: ServiceCase, task: Task): Cause
   if (isOutdated(node)) return { text, command: upgradeCommand(node), blames };
   const lacksEngine = engineProblem(node) !== undefined && task.spec?.runtime?.$case === "container";
   return lacksEngine ? { text, command: onHost(node, "tsctl doctor"), blames } : { text, command: inspect };
+}
+
+/** Explains a task that waits for the node of a directory that its service has written to. */
+function directoryCause(
+  { snapshot, service }: Pick<ServiceCase, "snapshot" | "service">,
+  said: string,
+  node: Node | undefined,
+): Cause {
+  const text = `it waits for its files: ${said}`;
+  if (node && isDown(node)) {
+    const blames = { kind: "node", id: node.id, effect: "waits for its files, which are on that node" } as const;
+    return { text, command: agentCommand(node), blames };
+  }
+  if (node && node.spec?.availability !== Availability.ACTIVE)
+    return { text, command: tsctl("node update --availability active", nodeArgument(snapshot, node)) };
+  return { text, command: tsctl("service ps --no-trunc", serviceName(service)) };
 }
 
 /** Explains a task that gets no address, or whose service gets no port. */

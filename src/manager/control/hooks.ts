@@ -66,6 +66,8 @@ export interface ServiceWrite
   readonly report?: ImageReport | undefined;
   /** Set for a rollback: whether it may start on an empty volume in place of a removed one. */
   readonly emptyVolumes?: "allowed" | "refused";
+  /** The volumes with files that the service's added replicas stay with. */
+  readonly followedVolumes?: readonly string[];
 }
 
 export function asRollback(allowsEmptyVolumes: boolean | undefined): Pick<ServiceWrite, "emptyVolumes"> {

@@ -6,7 +6,7 @@ import type { BackupOverview } from "../../api/generated/tswarm/v1/backups.js";
 import type { Deployment } from "../../api/generated/tswarm/v1/deployments.js";
 import type { IngressStatus } from "../../api/generated/tswarm/v1/ingress.js";
 import type { NotificationTarget } from "../../api/generated/tswarm/v1/notifications.js";
-import type { VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
+import type { ListPinsResponse, VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
 import type { DockerLimit } from "../../model/docker/docker-limits.js";
 import { networkLimits, serviceLimits } from "../../model/docker/docker-limits.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
@@ -29,6 +29,7 @@ export interface ReturningHost {
   readonly backups: BackupOverview | undefined;
   readonly notifications?: readonly NotificationTarget[] | undefined;
   readonly deployments?: readonly Deployment[] | undefined;
+  readonly pins?: ListPinsResponse | undefined;
   pinOf(volume: string): VolumePin | undefined;
 }
 

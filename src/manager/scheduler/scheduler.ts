@@ -73,7 +73,7 @@ export class Scheduler implements Reconciler {
   #strategy: Strategy = "spread";
 
   constructor(store: Store, clock: Clock, { features, seed = 0, awaitsSurveys = false, backSince }: SchedulerOptions) {
-    const kinds = [features.binding, features.proxies].flatMap((one) => one?.kind ?? []);
+    const kinds = [features.binding?.kinds, features.proxies?.kind].flatMap((one) => one ?? []);
     this.selectors = [...SELECTORS, ...kinds.map((key): Selector => ({ kind: "resource", index: "kind", key }))];
     this.features = features;
     this.#binding = features.binding;

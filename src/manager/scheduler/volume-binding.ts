@@ -25,8 +25,8 @@ export type VolumeDecision =
   | { readonly kind: "waits"; readonly refusal: Refusal | undefined; readonly keys: readonly string[] };
 
 export interface VolumeBinding {
-  /** The kind of the records whose changes may end a wait. */
-  readonly kind: string;
+  /** The kinds of the records whose changes may end a wait. */
+  readonly kinds: readonly string[];
   /** Whether the other questions concern a task. It is asked of every task, so it must be cheap. */
   concerns(task: Task): boolean;
   /** Returns why a task cannot start anywhere, which may be empty; undefined when it can. */

@@ -46,6 +46,7 @@ export function returnFindings(survey: Survey, moving: Node | undefined): readon
     backups: survey.backups,
     notifications: survey.notifications,
     deployments: survey.deployments,
+    pins: survey.pins,
     pinOf: (volume) => pinOf(survey, volume),
   };
   return [

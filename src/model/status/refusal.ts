@@ -62,6 +62,7 @@ const HOLD = oneOf(
   {
     "node-removed": "volume {volume} is on node {node}, which was removed: {text}",
     stranded: "volume {volume} is on node {node}, which {text}",
+    directory: "directory {volume} has the service's files on node {node}, which {text}",
     unchecked: "volume {volume} has not been checked on node {node} since the cluster was restored: {text}",
     leftover: "volume {volume} on node {node} may be a leftover with other data than the restored cluster had: {text}",
     split: "volume {volume} and volume {otherVolume} are on different nodes: {text}",

@@ -1,9 +1,11 @@
 /** Says which volumes and services a change of a node leaves without a place. */
+
 import type { Node, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability, type NodeSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { RestorableVolume } from "../../api/generated/tswarm/v1/restores.js";
 import { nodeNameOrId } from "../../model/nodes/node-name.js";
+import { directoryVolumeName } from "../../model/volumes/volume-directories.js";
 import { AT_MOST_ONE_LABEL, atMostOneSetting } from "../../model/volumes/volume-use.js";
 import { findBackups } from "../backups/calls.js";
 import type { Connection } from "../connection.js";
@@ -24,8 +26,9 @@ export async function strandedByUpdate(
   after: NodeSpec,
 ): Promise<readonly string[]> {
   const drains = after.availability === Availability.DRAIN && node.spec?.availability !== Availability.DRAIN;
-  const left = drains ? await leftByDrain(connection, node, false) : [];
+  // The plan comes first, since the leader then learns which directories have been written.
   const plan = drains ? await unlessFailed(askDrainPlan(connection, node.id)) : undefined;
+  const left = drains ? await leftByDrain(connection, node, false) : [];
   return [...left, ...drainWarnings(plan), ...(await strandedVolumes(connection, node, after))];
 }
 
@@ -71,7 +74,8 @@ async function strandedVolumes(connection: Connection, node: Node, after: NodeSp
 
 /** Returns the warnings about the removal of a node. */
 export async function strandedByRemoval(connection: Connection, node: Node): Promise<readonly string[]> {
-  const [pins, exclusive] = await Promise.all([listPins(connection), atMostOneServices(connection, node)]);
+  const pins = await listPins(connection);
+  const exclusive = await atMostOneServices(connection, node, pins.derived?.soleServers ?? []);
   const held = heldBy(node.id, pins);
   const name = nodeNameOrId(node);
   const lines = volumeLines(
@@ -85,6 +89,12 @@ export async function strandedByRemoval(connection: Connection, node: Node): Pro
     const backups = (await findBackups(connection))?.restorable?.volumes ?? [];
     const saved = backups.filter((backup) => held.some((one) => one.name === backup.volume));
     lines.push(...restoreLines(saved));
+  }
+  for (const { serviceName: service, path, nodeId, isTied } of pins.derived?.directories ?? []) {
+    if (nodeId !== node.id || !isTied) continue;
+    lines.push(
+      `service ${service} will not start on another node, because its files are in ${path} on node ${name}; to go on without the files, run "tsctl volume release ${directoryVolumeName(path)}"`,
+    );
   }
   const writers = [...new Set([...held.flatMap(({ services }) => services), ...exclusive])];
   if (writers.length > 0) {
@@ -112,9 +122,16 @@ function restoreLines(volumes: readonly RestorableVolume[]): readonly string[] {
 }
 
 /** Returns the names of the services with at most one task in a slot that may still have a task on the node. */
-async function atMostOneServices(connection: Connection, node: Node): Promise<readonly string[]> {
-  const found = await listServices(connection, { labels: { [AT_MOST_ONE_LABEL]: "true" } });
-  const services = found.filter(({ spec }) => atMostOneSetting(spec) === true);
+async function atMostOneServices(
+  connection: Connection,
+  node: Node,
+  soleServers: readonly string[],
+): Promise<readonly string[]> {
+  const found = await listServices(
+    connection,
+    soleServers.length > 0 ? {} : { labels: { [AT_MOST_ONE_LABEL]: "true" } },
+  );
+  const services = found.filter((one) => atMostOneSetting(one.spec) ?? soleServers.includes(serviceName(one)));
   if (services.length === 0) return [];
   const tasks = await listTasks(connection, { nodeIds: [node.id] });
   const live = tasks.filter(({ status }) => (status?.state ?? TaskState.NEW) <= TaskState.RUNNING);

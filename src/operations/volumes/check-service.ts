@@ -20,7 +20,6 @@ import { listNetworks } from "../objects.js";
 import { Status } from "../rpc-status.js";
 import { dockerWarnings } from "../warnings/docker-warnings.js";
 import { newGuardedSetting } from "../warnings/guarded-settings.js";
-import { bindWarnings } from "./left-data-warnings.js";
 
 /** A service that is about to be created or changed. */
 export interface ServiceChange {
@@ -51,13 +50,12 @@ export async function checkChange(
   change: ServiceChange,
   options: CheckOptions,
 ): Promise<CheckServiceResponse> {
-  const [ofLeader, ofImage, ofBinds, ofDocker] = await Promise.all([
+  const [ofLeader, ofImage, ofDocker] = await Promise.all([
     askLeader(connection, change, options),
     imageWarnings(change, options),
-    bindWarnings(connection, change.spec, change.current?.spec),
     dockerWarnings(connection, change.spec, change.current?.spec),
   ]);
-  return { ...ofLeader, warnings: [...ofLeader.warnings, ...ofImage, ...ofBinds, ...ofDocker] };
+  return { ...ofLeader, warnings: [...ofLeader.warnings, ...ofImage, ...ofDocker] };
 }
 
 /** Returns the cluster's networks if warnings about the specification depend on them, and none otherwise. @throws RpcError */

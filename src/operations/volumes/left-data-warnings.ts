@@ -1,4 +1,5 @@
-/** Warns of data that does not follow its task: before a service is deployed, and before tasks leave their node. */
+/** Warns of data that does not follow its task: before tasks leave their node. */
+
 import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { type Mount, NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
@@ -6,7 +7,6 @@ import type { VolumeMove } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
 import { attempt } from "../../async/attempt.js";
 import { nodeMatches, parseConstraints } from "../../model/constraint.js";
-import { isDockerNode } from "../../model/labels/node-labels.js";
 import { taskLabel } from "../../model/labels/task-label.js";
 import { ownerTaskId } from "../../model/sidecars.js";
 import { anonymousData, anonymousText, unpinnedBinds } from "../../model/volumes/unpinned-data.js";
@@ -16,37 +16,12 @@ import { containerOf } from "../../model/workload.js";
 import type { Connection } from "../connection.js";
 import { unlessFailed } from "../failure.js";
 import { listNodes, listServices, listTasks, nodeName, serviceName } from "../objects.js";
+import { listPins } from "./pins.js";
 
-/** How many nodes are asked about a new bind mount. The hosts of a large cluster are alike. */
-const MAX_NODES = 8;
 /** A node answers within a second. */
 export const ASK_TIMEOUT_MS = 3000;
 /** How many warnings are shown when tasks leave a node. */
 const MAX_LINES = 10;
-
-/** Warns when a service with one replica gets a local directory, or a new image while it has one, and nothing ties it to a node. */
-export async function bindWarnings(
-  connection: Connection,
-  spec: ServiceSpec,
-  current: ServiceSpec | undefined,
-): Promise<readonly string[]> {
-  const isSameImage = containerOf(spec.task)?.image === containerOf(current?.task)?.image;
-  const isSamePlace = constraintsOf(spec).join() === constraintsOf(current).join();
-  const known = isSameImage && isSamePlace ? looseBinds(current).map(({ source }) => source) : [];
-  const binds = looseBinds(spec).filter(({ source }) => !known.includes(source));
-  if (binds.length === 0) return [];
-  const nodes = allowedNodes(spec, await listNodes(connection));
-  if (isConstrained(spec, nodes)) return [];
-  const asked = nodes.filter(
-    ({ status, description }) => status?.state === NodeState.READY && !isDockerNode(description),
-  );
-  const answers = await Promise.all(asked.slice(0, MAX_NODES).map((node) => localBinds(connection, node, binds)));
-  const local = binds.filter((bind) => answers.some((answer) => answer?.includes(bind)));
-  if (local.length === 0) return [];
-  return [
-    `the data in ${sourcesText(local)} is on one node's disk, but the service is not tied to that node; after a drain or a failure, the service starts on another node without the data; ${remedy(spec, local)}`,
-  ];
-}
 
 /** Returns the warnings about the tasks that a drain replaces. @param movesVolumes whether tasks with pinned volumes go to other nodes too */
 export function leftByDrain(connection: Connection, node: Node, movesVolumes: boolean): Promise<readonly string[]> {
@@ -73,7 +48,11 @@ async function leftBehind(
       task.status?.state === TaskState.RUNNING && task.desiredState === TaskState.RUNNING && leaves(task, all),
   );
   if (tasks.length === 0) return [];
-  const [nodes, services] = await Promise.all([listNodes(connection), listServices(connection)]);
+  const [nodes, services, pins] = await Promise.all([
+    listNodes(connection),
+    listServices(connection),
+    listPins(connection),
+  ]);
   const node = nodes.find(({ id }) => id === nodeId);
   if (!node) return [];
   const name = nodeName(node) || nodeId;
@@ -86,13 +65,14 @@ async function leftBehind(
       : "";
     return `task ${taskLabel(task)} has files in ${anonymousText(targets)}, and its replacement starts without them${rescue}`;
   });
-  const bindsOf = ({ spec }: Service): readonly Mount[] => {
-    if (isConstrained(spec, allowedNodes(spec, nodes))) return [];
+  const bindsOf = ({ id, spec }: Service): readonly Mount[] => {
+    const isTied = pins.derived?.directories.some((one) => one.serviceId === id && one.isTied);
+    if (isTied || isConstrained(spec, allowedNodes(spec, nodes))) return [];
     return movesVolumes && hasPinnedVolume(spec) ? unpinnedBinds(spec) : looseBinds(spec);
   };
   const leaving = [...new Set(tasks.flatMap((task) => serviceOf(task) ?? []))];
   const binds = leaving.flatMap(bindsOf);
-  const found = binds.length === 0 ? [] : await localBinds(connection, node, binds, true);
+  const found = binds.length === 0 ? [] : await localBinds(connection, node, binds);
   for (const service of leaving) {
     const local = bindsOf(service).filter((bind) => found?.includes(bind) ?? true);
     if (local.length === 0) continue;
@@ -135,12 +115,11 @@ async function localBinds(
   connection: Connection,
   node: Node,
   binds: readonly Mount[],
-  takesFiles?: true,
 ): Promise<readonly Mount[] | undefined> {
   if (node.status?.state !== NodeState.READY) return undefined;
   // For a source with a template, the directory above the template stands in.
   const pathOf = ({ source }: Mount) => source.replace(/[^/]*\{\{.*/s, "");
-  const request = { nodeId: node.id, paths: binds.map(pathOf), takesFiles };
+  const request = { nodeId: node.id, paths: binds.map(pathOf), takesFiles: true };
   const answer = await unlessFailed(connection.call(VolumeAccessService.findDirectories, request, ASK_TIMEOUT_MS));
   if (!answer) return undefined;
   const isCreated = (bind: Mount) => bind.bindOptions?.createmountpoint && answer.missing.includes(pathOf(bind));

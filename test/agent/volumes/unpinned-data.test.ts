@@ -1,9 +1,11 @@
 /** Tests what a node counts as data that stays behind: in an anonymous volume, and at the source of a bind mount. */
+
 import { mkdirSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { containsFiles } from "../../../src/agent/volumes/anonymous-data.js";
 import { findDirectories, isOnLocalDisk } from "../../../src/agent/volumes/local-directories.js";
+import { findFiles } from "../../../src/agent/volumes/written-directories.js";
 import { temporaryDirectory } from "../../temporary-directory.js";
 
 test("only a file that a task has written counts", async (t) => {
@@ -60,4 +62,30 @@ test("files, devices and links to other file systems are no directories with dat
   });
   const { local } = await findDirectories([import.meta.filename, "/etc/passwd", "/dev/null"], true);
   t.deepEqual(local, [import.meta.filename], "a drain also asks for files, but not for those of the system");
+});
+
+test("a directory counts as written if it has a new file, and is on a disk's file system", async (t) => {
+  const root = temporaryDirectory(t);
+  const [filled, empty, missing, file] = ["filled", "empty", "missing", "filled/a/file"].map((name) =>
+    join(root, name),
+  );
+  for (const folder of [filled!, empty!]) mkdirSync(join(folder, "a"), { recursive: true });
+  writeFileSync(file!, "text");
+  // A program that copies files with their times has written them all the same.
+  utimesSync(file!, 0, 0);
+  const paths = [filled!, empty!, missing!, file!];
+  const on = (type: string) => `1 0 8:1 / / rw - ${type} /dev/sda1 rw\n`;
+  const found = {
+    onDisk: paths,
+    empty: [empty!, missing!],
+    filled: [filled!, file!],
+    written: [filled!, file!],
+    shared: [],
+  };
+  for (const type of ["ext4", "xfs", "btrfs", "zfs"]) t.deepEqual(await findFiles(paths, 600_000, on(type)), found);
+  t.deepEqual(await findFiles(paths, -60_000, on("ext4")), { ...found, written: [] }, "older files");
+  const none = { onDisk: [], empty: [], filled: [], written: [], shared: [] };
+  for (const type of ["tmpfs", "overlay"]) t.deepEqual(await findFiles(paths, 600_000, on(type)), none);
+  for (const type of ["nfs4", "fuse.glusterfs"])
+    t.deepEqual(await findFiles(paths, 600_000, on(type)), { ...none, shared: paths });
 });

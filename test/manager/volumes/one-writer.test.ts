@@ -164,7 +164,7 @@ test("replicas from before the rule keep running, and keep their own copies thro
   t.regex(world.reason("db")!, /^volume data /);
 });
 
-test("a server on a remote volume is replaced while its node is down, and a warning says so", async (t) => {
+test("below the level of derived defaults, a server on a remote volume is replaced while its node is down, and a warning says so", async (t) => {
   const world = await VolumeWorld.of(t);
   const warnings = async (draft: SpecDraft) => (await world.check(world.idOf("db"), specOf("db", draft))).join();
   t.regex(

@@ -60,7 +60,7 @@ const WARNINGS: readonly (readonly [string, Prepare, service: string, SpecDraft,
     [/old has several copies: a \(1 KiB/],
   ],
   [
-    "more replicas",
+    "more replicas, while the cluster is below the level of derived defaults",
     NOTHING,
     "db",
     { replicas: 2 },

@@ -21,13 +21,17 @@ import {
   VolumeTransferService,
 } from "../../../src/api/generated/tswarm/v1/volume_transfer.js";
 import {
+  type FindDirectoriesRequest,
+  type FindDirectoriesResponse,
   NodeVolume,
   VolumeAccessService,
   type VolumeListRequest,
 } from "../../../src/api/generated/tswarm/v1/volumes.js";
 import type { NodeCaller } from "../../../src/manager/access/own-call.js";
 import { Allocator } from "../../../src/manager/allocator/allocator.js";
+import { writeService } from "../../../src/manager/control/admission.js";
 import { adoptCluster } from "../../../src/manager/features/storage/volumes/adopt-running-tasks.js";
+import { VOLUMES } from "../../../src/manager/features/storage/volumes/feature.js";
 import { LeaderVolumes } from "../../../src/manager/features/storage/volumes/leader-volumes.js";
 import { PINS } from "../../../src/manager/features/storage/volumes/records.js";
 import { checkService } from "../../../src/manager/features/storage/volumes/service-checks.js";
@@ -42,6 +46,7 @@ import { Scheduler } from "../../../src/manager/scheduler/scheduler.js";
 import { hasEnded, isWanted, stateOf, statusAt } from "../../../src/manager/task-rules/task-life.js";
 import { EXISTING_VOLUMES_LABEL } from "../../../src/model/labels/task-label.js";
 import { NETWORK_OF_LABEL, ownerTaskId } from "../../../src/model/sidecars.js";
+import { directoryVolumeName } from "../../../src/model/volumes/volume-directories.js";
 import { volumeUses } from "../../../src/model/volumes/volume-use.js";
 import { StatusError } from "../../../src/rpc/status-error.js";
 import type { CallerIdentity } from "../../../src/security/identity.js";
@@ -166,7 +171,12 @@ export class VolumeWorld {
       scheduler,
       this.rebalancer,
     ];
-    this.#loops = [new ControlLoop(store, clock, reconcilers, log), this.volumes.loop, this.volumes.identities];
+    this.#loops = [
+      new ControlLoop(store, clock, reconcilers, log),
+      this.volumes.loop,
+      this.volumes.ties,
+      this.volumes.identities,
+    ];
     for (const loop of this.#loops) loop.start();
     this.volumes.mover.start();
     await this.settle();
@@ -195,6 +205,22 @@ export class VolumeWorld {
       if (before) tx.update("service", { ...before, spec, specVersion, jobStatus, updateStatus: undefined });
       else tx.create("service", { ...Service.fromPartial({ id, specVersion }), spec, jobStatus });
     });
+    await this.settle();
+  }
+
+  /** As {@link deploy}, but through the admission of volumes. @throws StatusError */
+  async write(name: string, draft: SpecDraft = {}): Promise<void> {
+    const stored = this.store.view((read) => read.get("service", this.idOf(name)));
+    const serviceId = stored?.id ?? `${name}-${++this.#services}`;
+    const features = { ...FEATURES, all: [VOLUMES] };
+    const context = { ...writeContext(this.store, "a"), features, leaderPart: () => this.volumes };
+    const write = { context, serviceId, stored, serviceVersion: stored?.meta?.version, spec: specOf(name, draft) };
+    await writeService({ ...write, path: stored ? "update" : "create" }, ({ spec, stored: before }) => ({
+      ...(before ?? Service.fromPartial({ id: serviceId })),
+      spec,
+      specVersion: { index: ++this.#services },
+      updateStatus: undefined,
+    }));
     await this.settle();
   }
 
@@ -328,6 +354,7 @@ export class VolumeWorld {
     const { nodeId } = request;
     if (this.silent.has(nodeId)) throw new StatusError(status.UNAVAILABLE, `node ${nodeId} does not answer`);
     if (path === VolumeTransferService.step.path) return this.#step(request as TransferStepRequest);
+    if (path === VolumeAccessService.findDirectories.path) return this.#files(request as FindDirectoriesRequest);
     const { name: wanted, withUsage, withFiles, directories } = request as VolumeListRequest;
     const disk = this.disks.get(nodeId)!;
     if (path === VolumeAccessService.remove.path) return disk.delete(wanted);
@@ -337,6 +364,19 @@ export class VolumeWorld {
       return wanted === "" || name === wanted ? [NodeVolume.fromPartial({ ...copy, name, usage, hasFiles })] : [];
     });
     return { volumes, problem: "", directories: directories && { vacant: [], refusals: {} } };
+  }
+
+  /** A directory is the copy with its volume's name. A row "written" stands for a file that is newer than the service. */
+  #files({ nodeId, paths }: FindDirectoriesRequest): FindDirectoriesResponse {
+    const rows = (path: string) => this.disks.get(nodeId)!.get(directoryVolumeName(path))?.rows ?? [];
+    const files = {
+      onDisk: paths,
+      empty: paths.filter((path) => rows(path).length === 0),
+      filled: paths.filter((path) => rows(path).length > 0),
+      written: paths.filter((path) => rows(path).includes("written")),
+      shared: paths.filter((path) => path.startsWith("/mnt/nas/")),
+    };
+    return { local: [], missing: [], files };
   }
 
   async #step(request: TransferStepRequest): Promise<TransferStepResponse> {

@@ -35,6 +35,7 @@ const SENTENCES: Readonly<Record<string, Refusal>> = {
   "volume /srv/my data takes one server at a time, and db has it on node h1: waits for task abc to stop; do this": held({ kind: "rival", volume: "/srv/my data", service: "db", node: "h1", taskId: "abc", remedy: "do this" }),
   "volume data has several copies: do this": held({ kind: "volume", volume: "data", text: "has several copies: do this" }),
   "waits for task abc to stop": held({ kind: "predecessor", taskId: "abc" }),
+  "directory /srv/my files has the service's files on node h1, which is drained: do this": held({ kind: "directory", volume: "/srv/my files", node: "h1", text: "is drained: do this" }),
   "waits for task abc to stop on node h1, which is down: do this": held({ kind: "lost-predecessor", taskId: "abc", node: "h1", text: "is down: do this" }),
   "waits for task abc of the removed service of this name to stop on node h1: do this": held({ kind: "namesake", taskId: "abc", node: "h1", ...HELP }),
   "no available IP addresses in network back (10.0.0.0/29, 10.0.1.0/29); do this": { kind: "no-address", network: "back", subnets: "10.0.0.0/29, 10.0.1.0/29", remedy: "do this" },

@@ -48,7 +48,7 @@ export function addVolumeFlags(command: Command): void {
     )
     .option(
       "--at-most-one",
-      "Start a new task only when the task that it replaces is known to have stopped (default with a pinned volume)",
+      "Start a new task only when the task that it replaces is known to have stopped (default with a pinned volume, and for databases)",
     )
     .option("--no-at-most-one", "Allow an old and a new task to overlap, even on a pinned volume");
 }

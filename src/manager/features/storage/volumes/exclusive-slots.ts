@@ -15,6 +15,7 @@ import type { StoreReader } from "../../../../store/tables.js";
 import type { SlotVolumes } from "../../../orchestrator/task-hooks.js";
 import { hasOwnVolumes, passesFiles, replicaUser } from "./own-volumes.js";
 import { KEPT_START_FIRST, PINS } from "./records.js";
+import { isSoleServer } from "./sole-servers.js";
 
 /** Returns the volumes of a slot that tie it to a node. */
 export function pinnedUses(
@@ -32,6 +33,7 @@ export function pinnedUses(
 export function isExclusive(read: StoreReader, service: Service, slot: number, writesPinned?: boolean): boolean {
   const setting = atMostOneSetting(service.spec);
   if (setting !== undefined) return setting;
+  if (isSoleServer(read, service)) return true;
   return (writesPinned ?? writtenPins(read, service, slot).length > 0) && !keepsStartFirst(read, service);
 }
 

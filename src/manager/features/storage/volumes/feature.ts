@@ -6,9 +6,15 @@ import { VolumePinsService } from "../../../../api/generated/tswarm/v1/volume_pi
 import { harmful } from "../../../../model/docker/docker-limits.js";
 import { serviceLabel } from "../../../../model/labels/label.js";
 import { OWN_VOLUMES_LABEL } from "../../../../model/labels/task-label.js";
+import { bindsData } from "../../../../model/volumes/unpinned-data.js";
 import { PIN_LABEL } from "../../../../model/volumes/volume-directories.js";
 import { isUnderWay } from "../../../../model/volumes/volume-needs.js";
-import { AT_MOST_ONE_LABEL, atMostOneSetting, VOLUME_LABELS } from "../../../../model/volumes/volume-use.js";
+import {
+  AT_MOST_ONE_LABEL,
+  atMostOneSetting,
+  tasksAtOnce,
+  VOLUME_LABELS,
+} from "../../../../model/volumes/volume-use.js";
 import type { StoreEvent } from "../../../../store/change.js";
 import { unaryService } from "../../../calls/unary-service.js";
 import { CHOSEN, WITH_ROLLBACK } from "../../../control/hooks.js";
@@ -17,6 +23,7 @@ import type { VolumeBinding } from "../../../scheduler/volume-binding.js";
 import { isWanted } from "../../../task-rules/task-life.js";
 import { RESTORES, RUNS } from "../backups/records.js";
 import { checkPinLabel } from "./directory-checks.js";
+import { beginTies, DIRECTORIES } from "./directory-ties.js";
 import { planDrain } from "./drain-plan.js";
 import { isExclusive, slotVolumes } from "./exclusive-slots.js";
 import { LeaderVolumes } from "./leader-volumes.js";
@@ -25,6 +32,7 @@ import type { Surveyor } from "./node-survey.js";
 import { MOVES, PINS } from "./records.js";
 import { doubtPins } from "./restored-manager-pins.js";
 import { admitRollback, recordLoss, refuseEmpty, removedVolume } from "./rollback-volumes.js";
+import { admitScaleUp, followVolumes } from "./scale-up.js";
 import { refuseSecondServer } from "./second-server.js";
 import { checkDefinitions, checkUnderDockerLeader } from "./service-checks.js";
 import { allowsNode, claimVolumes, mayHaveDemand, volumeDemand } from "./task-demand.js";
@@ -47,10 +55,13 @@ const PINNED_DIRECTORY = harmful(
 const DIRECTORY_PINS = { type: "Feature", name: PINNED_DIRECTORY.what } as const;
 
 const BINDING: VolumeBinding = {
-  kind: PINS.kind,
+  kinds: [PINS.kind, DIRECTORIES.kind],
   concerns: mayHaveDemand,
   whyWaiting: (read, task) => volumeDemand(read, task, false).waits,
-  volumeOf: (read, task) => volumeDemand(read, task, false).volumes[0]?.pin.name,
+  volumeOf: (read, task) => {
+    const { volumes, only } = volumeDemand(read, task, false);
+    return (volumes[0] ?? only)?.pin.name;
+  },
   placer(read, view, awaitsSurveys) {
     const placement = new VolumePlacement(read, view);
     return (task) => placement.place(task, volumeDemand(read, task, awaitsSurveys));
@@ -75,12 +86,21 @@ export const VOLUMES: Feature<LeaderVolumes> = {
       MOVES.all(read)
         .filter(isUnderWay)
         .map(({ volumes: [first] }) => `volume ${first?.name} is moving`),
-    onReturn: ({ worker, tasks = [] }) => {
+    *onReturn({ worker, pins, tasks = [] }) {
+      const { directories = [], soleServers = [] } = (worker ? undefined : pins?.derived) ?? {};
+      for (const { serviceName, path, nodeName } of directories.filter(({ isTied }) => isTied)) {
+        const text = `it stays with its files in ${path} on node ${nodeName}, and Docker's managers may start it on another node without them`;
+        yield { subject: `service ${serviceName}`, text, isRefusal: false };
+      }
+      for (const name of soleServers) {
+        const text = `it never has two tasks on the same files, and ${AT_MOST_ONE.effect}`;
+        yield { subject: `service ${name}`, text, isRefusal: false };
+      }
       const own = tasks.filter((task) => isWanted(task) && (!worker || task.nodeId === worker.id));
       const names = own.flatMap((task) =>
         task.annotations?.labels[OWN_VOLUMES_LABEL] ? task.serviceAnnotations!.name : [],
       );
-      return [...new Set(names)].map((name) => ({
+      yield* [...new Set(names)].map((name) => ({
         subject: `service ${name}`,
         text: "its data is in an anonymous volume, which Docker does not give to its next task; to keep the data, mount that volume by its name",
         isRefusal: false,
@@ -93,6 +113,19 @@ export const VOLUMES: Feature<LeaderVolumes> = {
     { paths: CHOSEN, prepare: (write, leader) => checkDefinitions(write, leader?.surveyor ?? NO_SURVEYOR) },
     { paths: ["create"], verify: refuseSecondServer },
     { paths: WITH_ROLLBACK, prepare: async (write, leader) => leader && admitRollback(write, leader.surveyor) },
+    {
+      paths: ["create", "update", "rollback-to", "rollback"],
+      async prepare(write, leader) {
+        if (!leader || !write.stored || (tasksAtOnce(write.spec) ?? 0) <= 1) return undefined;
+        if (bindsData(write.stored.spec?.task)) await leader.directories.look(write.stored.id);
+        return admitScaleUp(write, leader.surveyor);
+      },
+      apply(service, { followedVolumes = [] }, tx) {
+        followVolumes(tx, service, followedVolumes);
+        beginTies(tx, service);
+        return service;
+      },
+    },
   ],
   checkDataExists: (store, returns, { surveyor }) => refuseEmpty(store, returns, surveyor),
   tasks: {
@@ -124,8 +157,13 @@ export const VOLUMES: Feature<LeaderVolumes> = {
       definition: DrainsService,
       callers: "users",
       reads: ["planDrain"],
-      onLeader: ({ surveyor }, context) =>
-        unaryService(DrainsService, context, { planDrain: (request) => planDrain(context, surveyor, request) }),
+      onLeader: ({ surveyor, directories }, context) =>
+        unaryService(DrainsService, context, {
+          async planDrain(request) {
+            await directories.lookAtNode(request.nodeId);
+            return planDrain(context, surveyor, request);
+          },
+        }),
     },
     {
       definition: VolumeNeedsService,

@@ -4,6 +4,7 @@ import type { NodeCaller } from "../../../access/own-call.js";
 import { ControlLoop } from "../../../loop/control-loop.js";
 import { adoptCluster } from "./adopt-running-tasks.js";
 import { CopyIdentifier } from "./copy-identifier.js";
+import { DirectoryWatcher } from "./directory-watcher.js";
 import { VolumeMover } from "./move-run.js";
 import { Surveyor } from "./node-survey.js";
 import { PinReconciler } from "./pin-reconciler.js";
@@ -23,6 +24,9 @@ export class LeaderVolumes {
   readonly loop: ControlLoop;
   /** Identifies the managers' copies. It is a separate loop, so that it never delays a new task. */
   readonly identities: ControlLoop;
+  readonly directories: DirectoryWatcher;
+  /** The loop of {@link directories}. */
+  readonly ties: ControlLoop;
   readonly mover: VolumeMover;
   readonly adopt: () => Promise<void>;
 
@@ -37,6 +41,8 @@ export class LeaderVolumes {
       log,
     );
     this.identities = new ControlLoop(store, store.clock, [new CopyIdentifier(store, caller)], log);
+    this.directories = new DirectoryWatcher(store, caller);
+    this.ties = new ControlLoop(store, store.clock, [this.directories], log);
     this.pins = new VolumePins({ ...options, surveyor: this.surveyor, mover: this.mover });
     this.adopt = () => adoptCluster(store);
   }
@@ -44,11 +50,12 @@ export class LeaderVolumes {
   start(): void {
     this.loop.start();
     this.identities.start();
+    this.ties.start();
     this.mover.start();
   }
 
   async stop(): Promise<void> {
-    await Promise.all([this.loop.stop(), this.identities.stop(), this.mover.stop()]);
+    await Promise.all([this.loop.stop(), this.identities.stop(), this.ties.stop(), this.mover.stop()]);
   }
 
   idle(): Promise<void> {

@@ -11,15 +11,17 @@ import { isRemoteOrPerNode } from "../../../../model/volumes/joined-volumes.js";
 import { directoryOf, movingByRestore } from "../../../../model/volumes/volume-directories.js";
 import { isUnderWay } from "../../../../model/volumes/volume-needs.js";
 import { VOLUME_SCOPE_LABEL } from "../../../../model/volumes/volume-use.js";
+import { leavingAdvice } from "../../../../model/volumes/written-directories.js";
 import { failedPrecondition, notFound, resourceExhausted } from "../../../../rpc/status-error.js";
 import { type StoreReader, slotKey } from "../../../../store/tables.js";
-import { hostnameOf, nodeNameOf } from "../../../calls/names.js";
+import { hostnameOf, nodeNameOf, serviceName } from "../../../calls/names.js";
 import type { RecordWriter } from "../../../resource-records.js";
 import type { NodeEntry } from "../../../scheduler/node-entry.js";
 import { plannedNetworks, plannedTask } from "../../../scheduler/plan-placement.js";
 import type { NodeNeeds } from "../../../scheduler/plugins.js";
 import type { PlacementView } from "../../../scheduler/volume-binding.js";
 import { isWanted } from "../../../task-rules/task-life.js";
+import { tiesOf } from "./directory-ties.js";
 import type { Survey } from "./node-survey.js";
 import { MOVES, oldCopyNameOf, PINS } from "./records.js";
 import { siblingNodes } from "./sibling-nodes.js";
@@ -104,6 +106,7 @@ export function startMove(tx: RecordWriter, request: MoveRequest): VolumeMove | 
   if (pin.nodeId === toNodeId && !running) return undefined;
   const group = volumeGroup(tx, name);
   const from = checkSource(pin, group, tx);
+  checkNoTie(tx, name, group, toNodeId);
   const to = chooseTarget(request, from, group, tx);
   const move = VolumeMove.fromPartial({
     id,
@@ -132,6 +135,17 @@ export function checkNoDirectory(read: StoreReader, name: string, toNodeId: stri
   const rest = names.length > 1 ? "; then move or restore the other volumes" : "";
   const kind = PINS.get(read, directory)?.isFile ? "file" : "directory";
   throw failedPrecondition(`volume ${name} ${subject} a ${kind} of its host and cannot be moved; ${how}${rest}`);
+}
+
+/** Refuses to take a volume away from a directory that one of its services stays with. @throws StatusError */
+function checkNoTie(read: StoreReader, name: string, { slots }: VolumeGroup, toNodeId: string): void {
+  for (const { service } of slots) {
+    const tie = tiesOf(read, service).find(({ nodeId }) => nodeId !== toNodeId);
+    if (!tie) continue;
+    throw failedPrecondition(
+      `volume ${name} cannot move, because service ${serviceName(service)} stays with its files in ${tie.path} on node ${nodeNameOf(read, tie.nodeId, tie.nodeName)}; ${leavingAdvice(tie.path)}`,
+    );
+  }
 }
 
 function movablePin(name: string, pin: VolumePin | undefined): VolumePin {

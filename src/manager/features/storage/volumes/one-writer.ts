@@ -1,4 +1,5 @@
 /** Keeps two database servers from writing one copy of a volume, which would corrupt it. It only reads the store. */
+
 import type { Service, Task } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../../../api/generated/docker/swarmkit/v1/types.js";
 import { VolumeCopy_Kind as CopyKind, type VolumePin } from "../../../../api/generated/tswarm/v1/volume_pins.js";
@@ -10,6 +11,7 @@ import { type StoreReader, taskSlotKey } from "../../../../store/tables.js";
 import { createdMs } from "../../../orchestrator/slot.js";
 import { hasEnded, isOnNode, isWanted, stateOf } from "../../../task-rules/task-life.js";
 import { PINS } from "./records.js";
+import { isServedShare } from "./sole-servers.js";
 
 /** Another server's task that has one of a task's volumes. */
 export interface RivalServer {
@@ -32,7 +34,10 @@ export function rivalsOf(
 ): readonly RivalServer[] {
   return serverVolumes(task, service).flatMap((volume) => {
     const pin = bound.find(({ name }) => name === volume.name);
-    const isRemote = pin?.copies.some(({ kind }) => kind === CopyKind.REMOTE) || isOneCopy(volume, service.spec);
+    const isRemote =
+      pin?.copies.some(({ kind }) => kind === CopyKind.REMOTE) ||
+      isOneCopy(volume, service.spec) ||
+      isServedShare(read, volume.name);
     const nodeId = isRemote ? "" : pin?.nodeId || task.nodeId;
     const candidates = nodeId === "" ? read.all("task") : read.find("task", "node", nodeId);
     const servers = candidates.filter((other) => stateOf(other) >= TaskState.ASSIGNED && serves(read, other, volume));

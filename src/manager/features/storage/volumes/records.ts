@@ -3,7 +3,7 @@
 import { VolumeMove, VolumePin } from "../../../../api/generated/tswarm/v1/volume_pins.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import { nodeNameOf } from "../../../calls/names.js";
-import { type Codec, Records } from "../../../resource-records.js";
+import { type Codec, jsonCodec, Records } from "../../../resource-records.js";
 
 export const PINS = new Records("tswarm.volume-pin", "tswarm.v1.VolumePin", VolumePin, ({ name }) => name);
 export const MOVES = new Records("tswarm.volume-move", "tswarm.v1.VolumeMove", VolumeMove, ({ id }) => id);
@@ -14,6 +14,15 @@ const TEXT: Codec<string> = {
 };
 /** The ids of the services that were stored with start-first before volumes were pinned, and keep that order. */
 export const KEPT_START_FIRST = new Records("tswarm.kept-start-first", "tswarm.v1.ServiceId", TEXT, (id) => id);
+/** The ids of the database servers that have at most one task in a slot without a label that says so. */
+export const SOLE_SERVERS = new Records("tswarm.sole-server", "tswarm.v1.ServiceId", TEXT, (id) => id);
+/** The data directories of a database server that its node has found on a network file system. */
+export const SERVED_SHARES = new Records<{ readonly serviceId: string; readonly paths: readonly string[] }>(
+  "tswarm.served-shares",
+  "tswarm.v1.ServedShares",
+  jsonCodec(),
+  ({ serviceId }) => serviceId,
+);
 
 export function newPin(name: string): VolumePin {
   return VolumePin.fromPartial({ name });

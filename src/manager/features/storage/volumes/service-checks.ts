@@ -20,6 +20,7 @@ import { changedDefinitions, definitionProblem } from "./definition-check.js";
 import { directoriesOf, directoryProblem, directoryWarnings } from "./directory-checks.js";
 import { earlierVolumes } from "./left-data-warnings.js";
 import type { Surveyor } from "./node-survey.js";
+import { checkScaleUp } from "./scale-up.js";
 import { serviceWarnings, warningText } from "./service-warnings.js";
 import { volumeNamesOf } from "./volume-users.js";
 
@@ -67,6 +68,7 @@ export async function checkService(
   const names = store.view((read) => volumeNamesOf(service, read));
   const earlier = store.view((read) => earlierVolumes({ service, stored }, read));
   const survey = await surveyor.survey([...new Set([...names, ...earlier])], !stored, "look", true);
+  store.view((read) => checkScaleUp(write, survey, read));
   const found = store.view((read) => [
     ...serviceWarnings(
       { service, stored, survey, nowMs: store.clock.now(), features: context.features, pins },

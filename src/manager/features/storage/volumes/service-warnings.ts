@@ -32,6 +32,7 @@ import type { VolumeSurvey } from "./node-survey.js";
 import { planPin } from "./pin-plan.js";
 import { prunedFrom } from "./pruned-volumes.js";
 import { newPin, PINS, pinnedTo } from "./records.js";
+import { followedVolumes, followVolumes } from "./scale-up.js";
 import { roleOf, volumeDemand } from "./task-demand.js";
 import { trialPlacement } from "./volume-placement.js";
 import { isTiedTo, type SlotUses, slotsOf } from "./volume-users.js";
@@ -59,6 +60,7 @@ export function serviceWarnings(proposal: Proposal, read: StoreReader): readonly
   const { service, stored } = proposal;
   const trial = new Overlay(read);
   trial.update("service", service);
+  followVolumes(trial, service, followedVolumes({ spec: service.spec!, stored }, proposal.survey, read));
   const isActive = tasksAtOnce(service.spec) !== 0;
   const slots = isActive ? slotsOf(service, read) : [];
   const found = [
@@ -142,14 +144,16 @@ function labelWarning({ use, earlier, pin, survey }: TriedVolume): string | unde
 
 /** Warns when the tasks leave a pinned volume behind, or when several replicas are drawn to one. */
 function bindingWarning(
-  { use, earlier, holder }: TriedVolume,
+  { use, earlier, before, holder }: TriedVolume,
   { service, stored }: Proposal,
   read: StoreReader,
 ): string | undefined {
   if (holder === undefined || use.kind === "remote") return undefined;
   const where = `volume ${use.name} is on node ${holder}`;
   if (isTiedTo(use, service, read)) {
-    if (volumeBinding(use, service.spec) !== "shared") return undefined;
+    // A service that only keeps to the node that it has does nothing unexpected.
+    const hasPin = stored && earlier && before?.serviceIds.includes(service.id);
+    if (volumeBinding(use, service.spec) !== "shared" || hasPin) return undefined;
     return (
       `${where}, so all tasks of this service run there; ` +
       `to give each node its own copy, add the label ${VOLUME_SCOPE_LABEL}=${PER_NODE}`

@@ -14,6 +14,7 @@ import type { Hold } from "../../../../model/status/refusal.js";
 import { serverVolumes } from "../../../../model/volumes/database-servers.js";
 import { keepsVolumes } from "../../../../model/volumes/replica-volumes.js";
 import { bindsData } from "../../../../model/volumes/unpinned-data.js";
+import { directoryVolumeName } from "../../../../model/volumes/volume-directories.js";
 import {
   AT_MOST_ONE_LABEL,
   atMostOneSetting,
@@ -27,11 +28,13 @@ import { nodeNameOf, serviceName } from "../../../calls/names.js";
 import type { RecordWriter } from "../../../resource-records.js";
 import { isOnNode, isOver, isWanted } from "../../../task-rules/task-life.js";
 import { volumeDonor } from "../../../task-rules/task-succession.js";
+import { awaitsAnswer, type DirectoryTie, tiesOf } from "./directory-ties.js";
 import { isExclusive } from "./exclusive-slots.js";
 import { serviceOf, writerBefore } from "./one-off-writers.js";
 import { hasOwnCopy, type RivalServer, rivalsOf } from "./one-writer.js";
 import { replicaLabels, withOwnVolumes } from "./own-volumes.js";
 import { including, newPin, PINS, pinnedTo } from "./records.js";
+import { isSoleServer } from "./sole-servers.js";
 import {
   doubtHold,
   formerTaskReason,
@@ -39,6 +42,7 @@ import {
   rivalReason,
   runWriterReason,
   splitReason,
+  tieReason,
   undecidedReason,
   writerReason,
 } from "./wait-reasons.js";
@@ -61,6 +65,10 @@ export interface VolumeDemand {
   readonly startingEmpty?: readonly VolumePin[];
   /** The other servers on its volumes, whose nodes must not run the task. */
   readonly rivals?: readonly RivalServer[];
+  /** The directory that keeps the task on its node. */
+  readonly tie?: DirectoryTie;
+  /** Whether the task may for now run only on its predecessor's node, which has yet to say what was written there. */
+  readonly awaitsAnswer?: boolean;
   readonly isExclusive: boolean;
 }
 
@@ -76,7 +84,7 @@ export function volumeDemand(read: StoreReader, stored: Task, awaitsSurveys: boo
   const service = serviceOf(read, task);
   // The task of a service that was just removed is about to be stopped. On another node it would create its volumes anew.
   if (!service) return task.serviceId === "" ? NO_DEMAND : UNSURVEYED;
-  const blocker = atMostOneSetting(service.spec) ? formerTask(task, read) : undefined;
+  const blocker = atMostOneSetting(service.spec) || isSoleServer(read, service) ? formerTask(task, read) : undefined;
   if (blocker) return { ...NO_DEMAND, blocker, waits: formerTaskReason(blocker.id, nodeNameOf(read, blocker.nodeId)) };
   const writer = writerBefore(read, task);
   if (writer) return { ...NO_DEMAND, blocker: writer.task, waits: runWriterReason(read, writer) };
@@ -95,6 +103,14 @@ export function volumeDemand(read: StoreReader, stored: Task, awaitsSurveys: boo
     demand = withDemandOf(demand, volume, task, read);
     if (demand.waits !== undefined) return demand;
   }
+  for (const tie of tiesOf(read, service)) {
+    const { nodeId, path } = tie;
+    if (demand.only && !demand.only.nodeIds.includes(nodeId))
+      return { ...demand, waits: tieReason(read, tie, `does not have volume ${demand.only.pin.name}`) };
+    const pin = demand.only?.pin ?? newPin(directoryVolumeName(path));
+    demand = { ...demand, tie, only: { nodeIds: [nodeId], pin } };
+  }
+  if (awaitsSurveys && awaitsAnswer(read, task, service)) demand = { ...demand, awaitsAnswer: true };
   const pins = volumes.map(({ pin }) => pin);
   const rivals = rivalsOf(read, task, service, pins);
   if (rivals.length === 0) return demand;

@@ -1,4 +1,5 @@
 /** Serves the calls that list, pin, unpin and move volumes, and tells nodes which volumes a prune must spare. */
+
 import type { UntypedServiceImplementation } from "@grpc/grpc-js";
 import { VolumeNeedsService } from "../../../../api/generated/tswarm/v1/volume_needs.js";
 import {
@@ -14,6 +15,7 @@ import {
 import { PHRASE } from "../../../../model/status/sentences.js";
 import { volumeNameProblem } from "../../../../model/volumes/volume-name.js";
 import { isUnderWay, pruneNeeds, volumeNeeds } from "../../../../model/volumes/volume-needs.js";
+import { leavingAdvice } from "../../../../model/volumes/written-directories.js";
 import { failedPrecondition, invalidArgument, notFound } from "../../../../rpc/status-error.js";
 import type { Cause } from "../../../../store/cause.js";
 import { newObjectId } from "../../../../store/object-id.js";
@@ -24,6 +26,7 @@ import { unaryService } from "../../../calls/unary-service.js";
 import type { WriteContext } from "../../../control/hooks.js";
 import type { Dependencies } from "../../../dependencies.js";
 import { checkManagers } from "../../../docker-guards/docker-managers.js";
+import { listWritten } from "./directory-ties.js";
 import { keepsStartFirst, writtenPins } from "./exclusive-slots.js";
 import type { VolumeMover } from "./move-run.js";
 import { checkNoDirectory, startMove, volumeGroup } from "./move-start.js";
@@ -34,9 +37,10 @@ import { forgetCopy, type PinChange, pinTo, unpin } from "./pin-changes.js";
 import { planPin } from "./pin-plan.js";
 import { projectVolumes } from "./project-volumes.js";
 import { noteRemoval } from "./pruned-volumes.js";
-import { MOVES, PINS } from "./records.js";
+import { MOVES, PINS, SOLE_SERVERS } from "./records.js";
 import { keptVolumes } from "./rollback-volumes.js";
 import { checkService } from "./service-checks.js";
+import { moveTies, releaseTies, tiesNamed } from "./tie-changes.js";
 import { allSlots, isTiedTo } from "./volume-users.js";
 
 /** How often the nodes are asked for one change of a pin. */
@@ -101,15 +105,16 @@ export class VolumePins {
       moves: MOVES.all(read),
       kept: { names: [...new Set([...keptVolumes(read), ...projectVolumes(read)])] },
       startFirstServices: overlappingServices(read),
+      derived: derivedRules(read),
     }));
   }
 
   pin(name: string, nodeId: string, cause?: Cause): Promise<readonly string[]> {
-    return this.#change(name, (tx, change) => pinTo(tx, nodeId, change), cause);
+    return this.#change(name, (tx, change) => moveTies(tx, nodeId, change) ?? pinTo(tx, nodeId, change), cause);
   }
 
   unpin(name: string, cause?: Cause): Promise<readonly string[]> {
-    return this.#change(name, unpin, cause);
+    return this.#change(name, (tx, change) => releaseTies(tx, change) ?? unpin(tx, change), cause);
   }
 
   async forgetCopies(names: readonly string[], nodeId: string, cause?: Cause, isPruned = false): Promise<object> {
@@ -139,6 +144,9 @@ export class VolumePins {
     store.view((read) => {
       checkManagers(read, nodeId, "moving a volume");
       checkNoDirectory(read, name, toNodeId);
+      const path = tiesNamed(read, name)[0]?.tie.path;
+      if (path)
+        throw failedPrecondition(`${path} is a directory of its host and cannot be moved; ${leavingAdvice(path)}`);
     });
     const survey = await surveyor.survey(store.view((read) => volumeGroup(read, name).names));
     const id = newObjectId(random);
@@ -173,9 +181,11 @@ export class VolumePins {
   async #change(name: string, body: (tx: Transaction, change: PinChange) => readonly string[], cause?: Cause) {
     const { store, surveyor, random } = this.#options;
     checkVolumeName(name);
+    // A tie does not make its directory a volume.
+    const search = store.view((read) => tiesNamed(read, name)).length > 0 ? "look" : "keep";
     for (let attempt = 0; attempt < MAX_SURVEYS; attempt++) {
       const before = store.view((read) => locationKey(read, name));
-      const survey = (await surveyor.survey([name], false, "keep"))(name);
+      const survey = (await surveyor.survey([name], false, search))(name);
       // A move may take a copy away during the survey. The change is then tried again with a new survey.
       const warnings = await store.update(
         (tx) =>
@@ -200,6 +210,12 @@ export function checkVolumeName(name: string): void {
 function locationKey(read: StoreReader, name: string): string {
   const ended = MOVES.all(read).filter((move) => !isUnderWay(move) && move.volumes.some((one) => one.name === name));
   return [PINS.get(read, name)?.nodeId ?? "", ...ended.map(({ id, phase }) => `${id} ${phase}`).sort()].join();
+}
+
+function derivedRules(read: StoreReader): ListPinsResponse["derived"] {
+  const directories = listWritten(read);
+  const servers = SOLE_SERVERS.all(read).flatMap((id) => read.get("service", id) ?? []);
+  return directories.length + servers.length === 0 ? undefined : { directories, soleServers: servers.map(serviceName) };
 }
 
 function overlappingServices(read: StoreReader): readonly string[] {

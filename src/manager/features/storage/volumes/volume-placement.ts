@@ -26,13 +26,14 @@ import { ANY_NODE } from "../../../scheduler/volume-tasks.js";
 import { isOnNode, isWanted } from "../../../task-rules/task-life.js";
 import { PROXY_NODES } from "../../ingress/proxy-nodes.js";
 import { TARGETS } from "../backups/records.js";
+import { DIRECTORIES } from "./directory-ties.js";
 import { ExpectedVolumes, expectedTasks } from "./expected-volumes.js";
 import { lastPlacedTask, type RivalServer } from "./one-writer.js";
 import { withOwnVolumes } from "./own-volumes.js";
 import { PINS } from "./records.js";
 import { groupServices } from "./sibling-nodes.js";
 import { allowsNode, type VolumeDemand } from "./task-demand.js";
-import { emptyStartReason, remoteReason, rivalReason, strandedReason } from "./wait-reasons.js";
+import { emptyStartReason, remoteReason, rivalReason, strandedReason, tieReason } from "./wait-reasons.js";
 
 const ANYWHERE: VolumeDecision = { kind: "anywhere" };
 
@@ -65,6 +66,10 @@ export class VolumePlacement {
     const task = withOwnVolumes(this.#read, stored);
     const { waits, blocker, only, startingEmpty, rivals = [] } = demand;
     if (waits !== undefined) return this.#waits(task, waits, blocker ? [blocker.nodeId] : rivals.flatMap(keysOf));
+    if (demand.awaitsAnswer && !only) {
+      const beside = allowsNode(demand, lastPlacedTask(this.#read, task)?.nodeId ?? "") && this.#besideLastTask(task);
+      return beside || this.#waits(task, "", [ANY_NODE]);
+    }
     const obstacle = rivals.find(({ nodeId }) => (only?.nodeIds.includes(nodeId) ?? true) && this.#takes(task, nodeId));
     const joined = only ? undefined : this.#withLabelledVolumes(task, demand);
     if (joined) return joined;
@@ -244,17 +249,19 @@ export class VolumePlacement {
     const { only, startingEmpty } = demand;
     if (!only?.nodeIds.some((nodeId) => allowsNode(demand, nodeId))) return emptyStartReason(startingEmpty![0]!);
     const { pin, nodeIds } = only;
-    if (isRemoteOrPerNode(pin)) return remoteReason(pin);
+    if (isRemoteOrPerNode(pin) && !demand.tie) return remoteReason(pin);
     const nodeId = nodeIds[0]!;
     const entry = this.#state.entry(nodeId);
     const nodeName = pin.nodeName || (pin.copies.find((copy) => copy.nodeId === nodeId)?.nodeName ?? nodeId);
     const refusal = entry?.node && this.refusalOn(task, entry);
+    if (demand.tie)
+      return tieReason(this.#read, demand.tie, `cannot run the task (${refusal ? writeObjection(refusal) : ""})`);
     return strandedReason(pin.name, nodeName, entry?.node, refusal, TARGETS.all(this.#read).length > 0, task);
   }
 
   #waits(task: Task, hold: Hold | "", nodeIds: readonly string[]): VolumeDecision {
     const pinIds = volumeUses(task).map(({ name }) => PINS.idOf(name));
-    const keys = [...nodeIds, ...pinIds, task.serviceId];
+    const keys = [...nodeIds, ...pinIds, task.serviceId, DIRECTORIES.idOf(task.serviceAnnotations?.name ?? "")];
     return { kind: "waits", refusal: hold ? { kind: "hold", hold } : undefined, keys };
   }
 

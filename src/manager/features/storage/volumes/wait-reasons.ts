@@ -19,14 +19,16 @@ import { lackOfNode } from "../../../../model/privileges/node-lack.js";
 import { type Hold, type Objection, writeHold, writeObjection } from "../../../../model/status/refusal.js";
 import { engineProblemKind } from "../../../../model/status/sentence-facts.js";
 import { formatBytes } from "../../../../model/text/format.js";
-import { directoryOf } from "../../../../model/volumes/volume-directories.js";
+import { directoryOf, directoryVolumeName } from "../../../../model/volumes/volume-directories.js";
 import { AT_MOST_ONE_LABEL } from "../../../../model/volumes/volume-use.js";
+import { leavingAdvice } from "../../../../model/volumes/written-directories.js";
 import { containerOf } from "../../../../model/workload.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import { hostnameOf, nodeNameOf } from "../../../calls/names.js";
 import { recoveryOf } from "../../../recovery-holds.js";
 import { isWanted } from "../../../task-rules/task-life.js";
 import { TARGETS } from "../backups/records.js";
+import type { DirectoryTie } from "./directory-ties.js";
 import type { DataWriter } from "./one-off-writers.js";
 import type { RivalServer } from "./one-writer.js";
 import { MOVES } from "./records.js";
@@ -85,6 +87,23 @@ export function strandedReason(
   const lack = refusal?.kind === "plugins" && lackOfNode(containerOf(task?.spec), node.description);
   if (lack) return which(`${lack.fact}: ${lack.remedy}, or ${moves}`);
   return which(`cannot run the task (${refusal ? writeObjection(refusal) : ""}): fix that, or ${moves}`);
+}
+
+/** Explains why a task cannot run on the node of a directory that its service has written to. @param obstacle of a node that takes tasks */
+export function tieReason(read: StoreReader, { path, nodeId, nodeName }: DirectoryTie, obstacle: string): Hold {
+  const node = read.get("node", nodeId);
+  const name = hostnameOf(node) || nodeName;
+  const volume = directoryVolumeName(path);
+  const which = (text: string): Hold => ({ kind: "directory", volume: path, node: name, text });
+  const ifLost = `if the host is lost for good, ${unpinning(volume)}`;
+  if (!node) return which(`was removed: if another node has the files, run ${choosing(volume)}; ${ifLost}`);
+  if (node.status?.state !== NodeState.READY) {
+    const state = node.status?.state === NodeState.DOWN ? "is down" : "is not responding";
+    return which(`${state}: the task starts when the node is back; ${ifLost}`);
+  }
+  if (node.spec?.availability === Availability.ACTIVE) return which(`${obstacle}: ${leavingAdvice(path)}`);
+  const state = node.spec?.availability === Availability.DRAIN ? "is drained" : "is paused";
+  return which(`${state}: the task starts when the node is active again; ${leavingAdvice(path)}`);
 }
 
 /** Lists the copies of a volume among which the operator has to choose. */

@@ -1,4 +1,5 @@
 /** Warns before a service is written if a volume could get two writers, or if tasks will wait to prevent that. */
+
 import type { Service } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import { VolumeCopy_Kind as CopyKind } from "../../../../api/generated/tswarm/v1/volume_pins.js";
 import { isOneCopy, serverVolumes } from "../../../../model/volumes/database-servers.js";
@@ -14,6 +15,7 @@ import {
 import type { StoreReader } from "../../../../store/tables.js";
 import { isExclusive, startsFirst, writtenPins } from "./exclusive-slots.js";
 import { PINS } from "./records.js";
+import { isSoleServer } from "./sole-servers.js";
 
 /** @param read the store as it would be with the service */
 export function writerWarnings(service: Service, stored: Service | undefined, read: StoreReader): readonly string[] {
@@ -56,7 +58,9 @@ function surplusWarning({ id, spec }: Service): string | undefined {
 }
 
 /** Lists the remote volumes that one task is meant to write, although a partition can leave two running. */
-function unguardedRemotes({ id, spec }: Service, read: StoreReader): readonly string[] {
+function unguardedRemotes(service: Service, read: StoreReader): readonly string[] {
+  const { id, spec } = service;
+  if (isSoleServer(read, service)) return [];
   if (spec?.mode?.$case !== "replicated" || tasksAtOnce(spec) === 0 || atMostOneSetting(spec) !== undefined) return [];
   return volumeUses(slotUser(id, spec, 1)).flatMap(({ name, kind, isWritable, isPerSlot }) => {
     const isRemote = kind === "remote" || PINS.get(read, name)?.copies.some((copy) => copy.kind === CopyKind.REMOTE);
