@@ -9,6 +9,7 @@ import type { Cluster } from "../../scripts/fabric/cluster.js";
 import { dockerToolsEnvironment } from "../../scripts/fabric/docker-tools.js";
 import { makeImage } from "../../scripts/fabric/image.js";
 import { BUILD } from "../../scripts/fabric/programs.js";
+import { RUNTIME_FOLDER } from "../../src/model/nodes/local-sockets.js";
 import { oneLine } from "../../src/model/text/message-parts.js";
 import { directoryVolumeName } from "../../src/model/volumes/volume-directories.js";
 import { running, STEADY_LEADER, withCluster } from "../cluster/with-cluster.js";
@@ -64,7 +65,7 @@ test.serial("a file that a label pins is backed up, fetched and restored, also w
     t.regex(problems, new RegExp(`has\\s+no\\s+backup:\\s+${name}`));
 
     shell("host2", ": >'app/my app.db-journal'");
-    t.regex(await tsctl("backup create", name), /side file \/app\.db-journal is not in the mount/);
+    t.notRegex(await tsctl("backup create", name), /side file/);
     t.regex(await tsctl("backup files", name), /my app\.db .*my app\.db-journal /);
     t.notRegex(await tsctl("backup files", name), /neighbour/);
     await tsctl("backup fetch", name, "my app.db", pathOf("fetched"));
@@ -125,10 +126,7 @@ test.serial("a project's database is backed up on a schedule with its log, and f
     t.regex((await cluster.outcomeMeanwhile(["why"])).stdout, new RegExp(`has\\s+no\\s+backup:\\s+${name}`));
 
     await sql("shop_app", "INSERT INTO rows VALUES (1)");
-    t.regex(
-      await tsctl("backup create", name),
-      /side file \/app\.db-wal is not in the mount; the backup has the commits/,
-    );
+    await tsctl("backup create", name);
     await sql("shop_app", "INSERT INTO rows VALUES (2)");
     t.is(shell("host1", "sqlite3 'file:shop/app.db?immutable=1' 'SELECT count(*) FROM rows'"), "0");
     await tsctl("service update shop_app --label-add", "tswarm.backup.schedule=* * * * *");
@@ -173,10 +171,7 @@ test.serial("a database that is taken over, or sent to a volume, is backed up wi
       ["sent_app", sent],
     ] as const) {
       await sql(service, "INSERT INTO rows VALUES (1)");
-      t.regex(
-        await tsctl("backup create", name),
-        /side file \/app\.db-wal is not in the mount; the backup has the commits/,
-      );
+      await tsctl("backup create", name);
       await sql(service, "INSERT INTO rows VALUES (2)");
       t.is(await sql(service, ROWS), "1,2");
       await tsctl(`backup restore ${name} --force`);
@@ -184,7 +179,13 @@ test.serial("a database that is taken over, or sent to a volume, is backed up wi
       t.is(await sql(service, ROWS), "1");
     }
     await sql("shop_app", "INSERT INTO rows VALUES (3)");
-    t.regex(await tsctl("backup create shop_up"), /app\.db-wal is not in a mount, so its commits are lost unless/);
+    await tsctl("backup create shop_up");
+    await cluster.until("shop_app runs", () => running(cluster, "shop_app").length === 1);
+    t.is(await sql("shop_app", ROWS), "1,3");
+    await sql("sent_app", "INSERT INTO rows VALUES (3)");
+    await tsctl("down -p sent");
+    await tsctl("up -p sent --verify 0s -f", composeFile("laptop"));
+    t.is(await sql("sent_app", ROWS), "1,3");
   });
 });
 
@@ -251,3 +252,43 @@ test.serial(
     });
   },
 );
+
+test.serial("the commits in a container's log survive an update, a crash and a power cut", async (t) => {
+  await withCluster(t, "sl", SETTING, async (cluster) => {
+    const { tsctl, disk, shell, sql } = await prepare(t, cluster);
+    const create = (file: string, rows = "") =>
+      shell("host2", `sqlite3 ${file} 'PRAGMA journal_mode=WAL; CREATE TABLE rows (n); ${rows}'; chmod 666 ${file}`);
+    create("app.db");
+    await tsctl(
+      `service create --name db --image ${IMAGE} --stop-signal SIGKILL --restart-delay 0s --constraint node.hostname==host2 --mount type=bind,source=${disk}/app.db,target=/app.db`,
+      ...["--", "sh", "-c", "(echo 'SELECT count(*) FROM rows;'; sleep 1000000) | sqlite3 /app.db"],
+    );
+    const rows: number[] = [];
+    const survives = async (what: string, event: () => Promise<unknown>, expected?: string): Promise<void> => {
+      const before = running(cluster, "db")[0]!.id;
+      await cluster.until("the database is open", async () => /app\.db-shm/.test(await tsctl("exec db ls /")));
+      rows.push(rows.length + 1);
+      await sql("db", `INSERT INTO rows VALUES (${rows.length})`);
+      t.not(await tsctl("exec db stat -c %s /app.db-wal"), "0");
+      await event();
+      await cluster.until(`db runs after ${what}`, () => running(cluster, "db").some(({ id }) => id !== before));
+      t.is(await sql("db", `${ROWS}; PRAGMA integrity_check`), `${expected ?? rows.join()} ok`, what);
+    };
+    const update = () => tsctl("service update --force --update-monitor 0s db");
+    await survives("an update", update);
+    await survives("a crash", () => cluster.outcomeMeanwhile(["exec", "db", "killall", "-9", "sqlite3", "sleep"]));
+    await survives("a power cut", async () => {
+      await cluster.powerOff("host2");
+      cluster.run("host2", ["sh", "-ec", 'umount --lazy "$0"; mount -t tmpfs -o mode=755 run "$0"', RUNTIME_FOLDER]);
+      cluster.heal("host2");
+      await cluster.engines.of("host2").restart();
+      await cluster.startDaemon("host2");
+    });
+    create("other.db", "INSERT INTO rows VALUES (99)");
+    const replace = async () => {
+      shell("host2", "mv other.db app.db");
+      await update();
+    };
+    await survives("another file has taken its place", replace, "99");
+  });
+});

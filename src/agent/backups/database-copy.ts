@@ -7,8 +7,8 @@ import { BACKUP_LABEL } from "../../model/backups/labels.js";
 import { TAR_TYPE } from "../../tar/format.js";
 import { readTarStream } from "../../tar/read.js";
 import type { TaskArchives } from "../runtime/contract.js";
+import { applyLog, LOG_HEADER_BYTES, readAt } from "../volumes/sqlite-log.js";
 import { type MountedDatabase, withFile } from "./mounted-databases.js";
-import { applyLog, LOG_HEADER_BYTES, readAt } from "./sqlite-log.js";
 
 const MAX_ATTEMPTS = 5;
 

@@ -40,7 +40,7 @@ import { checkSpace } from "../volumes/transfer/transfer-target.js";
 import { copyDatabase } from "./database-copy.js";
 import { writeDump } from "./dump-file.js";
 import type { FreezingNode, Frozen, GroupFreeze } from "./group-freeze.js";
-import { endangeredLogs, findDatabase, sideFileWarning } from "./mounted-databases.js";
+import { findDatabase } from "./mounted-databases.js";
 import { Restic, type SaveRequest } from "./restic.js";
 import { RepositoryCheck, type RepositoryDamage } from "./restic-check.js";
 import { isProblem, ResticError } from "./restic-errors.js";
@@ -218,7 +218,6 @@ export class NodeBackup {
     }
     const ofDatabase = await this.#copyDatabase(restic, volume, signal);
     if (ofDatabase) return ofDatabase;
-    for (const line of await endangeredLogs(this.#node, this.#name)) this.#warn(line);
     await this.#firstPass(restic, signal);
     return [];
   }
@@ -233,11 +232,10 @@ export class NodeBackup {
   }
 
   /**
-   * Backs up a database whose log is in its container, which a stop would discard. @returns undefined for other data
+   * Backs up a database whose log is in its container. @returns undefined for other data
    */
   async #copyDatabase(restic: Restic, volume: Volume, signal: AbortSignal): Promise<readonly Snapshot[] | undefined> {
     const database = await findDatabase(this.#node, volume);
-    if (database) this.#warn(sideFileWarning(database, database.archives !== undefined));
     if (!database?.archives) return undefined;
     const data = join(this.#ownFolder, "data");
     const copy = join(data, basename(database.path));

@@ -20,7 +20,7 @@ let idle: NodeJS.Timeout | undefined;
 export function runJob<Name extends keyof Jobs>(
   name: Name,
   ...args: Parameters<Jobs[Name]>
-): Promise<ReturnType<Jobs[Name]>> {
+): Promise<Awaited<ReturnType<Jobs[Name]>>> {
   return turns.run(async () => {
     clearTimeout(idle);
     thread ??= new Worker(bundlePath("project-files"));

@@ -6,9 +6,9 @@ import { JOBS } from "./jobs.js";
 
 if (isUnitProcess()) enterHostMountNamespace();
 
-parentPort!.on("message", ([name, args]: [keyof typeof JOBS, unknown[]]) => {
+parentPort!.on("message", async ([name, args]: [keyof typeof JOBS, unknown[]]) => {
   try {
-    parentPort!.postMessage({ result: Reflect.apply(JOBS[name], undefined, args) });
+    parentPort!.postMessage({ result: await Reflect.apply(JOBS[name], undefined, args) });
   } catch (error) {
     const reason = (error as Error).message.replace(/\/proc\/self\/fd\/\d+\/?/g, "");
     parentPort!.postMessage({ problem: `the project's files${error instanceof ArchiveError ? "" : ":"} ${reason}` });

@@ -8,6 +8,7 @@ import { unlessMissing } from "../../host/missing-file.js";
 import { checkLimits, fileDigest, type ProjectFile, unpackFiles } from "../../model/stacks/project-files-archive.js";
 import { directoryOf, isWithin } from "../../model/volumes/volume-directories.js";
 import type { RootIds } from "../engine/engine-types.js";
+import { recoverDatabase } from "./database-recovery.js";
 import { compareFiles, type InPlacePath, recordFiles, recordReplaced } from "./in-place.js";
 import { replaceFiles } from "./replace.js";
 import { SafeFolder } from "./safe-folder.js";
@@ -34,7 +35,7 @@ export interface DeliveryJob {
 }
 
 const [check, compare, record] = [inFolder(checkFiles), inFolder(compareFiles), inFolder(recordFiles)];
-export const JOBS = { prepare, deliver, unstage, check, compare, record, replace, makePath };
+export const JOBS = { prepare, deliver, unstage, check, compare, record, replace, makePath, recoverDatabase };
 
 /** Makes a task's stage (see stage.ts). @param trees for each mount; one without a tree gets a placeholder */
 function prepare(taskId: string, trees: readonly Parts[], user: RootIds): void {

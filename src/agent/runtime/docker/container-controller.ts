@@ -163,6 +163,7 @@ export class ContainerController implements TaskController {
         if (this.#task.spec.mounts.some(isSocketMount)) this.#files.showId(id);
         await this.#files.join(id, withHostname(sandbox, hostname));
       }
+      await this.#deps.databases.beforeStart(id, this.#task).catch(ignoreGone);
       this.#files.offerVariables(id);
       this.#files.setStarted(true);
       await this.#startOnNetworks(id).catch((error: unknown) => {
@@ -202,7 +203,7 @@ export class ContainerController implements TaskController {
   }
 
   async shutdown(): Promise<void> {
-    const { containers, clock } = this.#deps;
+    const { containers, databases, clock } = this.#deps;
     if (this.#hasPassedOn || this.#isOverWithoutEngine()) return;
     // The image may define a stop signal of its own.
     let stopSignal = this.#settings?.stopSignal;
@@ -226,6 +227,7 @@ export class ContainerController implements TaskController {
     this.#detached.signal.throwIfAborted();
     this.wasKilled = !hasExited;
     if (!hasExited) await this.terminate();
+    await databases.settle(this.#id!).catch(databases.warn);
   }
 
   async ensureEnded(): Promise<void> {
@@ -235,6 +237,7 @@ export class ContainerController implements TaskController {
     const id = isOver ? this.#id : await this.#find();
     if (id === undefined) return;
     await killStrays(id, this.#task.label);
+    await this.#deps.databases.settle(id);
     if (!isOver) await this.#releaseNetworks();
     // An engine also starts a container that has exited. In a sandbox the OCI runtime refuses that, so such a container keeps its logs.
     if (this.#mayStartLate && this.#task.network !== "sandbox")
@@ -443,15 +446,18 @@ export class ContainerController implements TaskController {
   }
 
   async #awaitEnd(): Promise<TaskExit> {
-    const { containers } = this.#deps;
+    const { containers, databases } = this.#deps;
     if (this.#isOverWithoutEngine() && !this.#files.areThere()) return HOST_RESTARTED;
     void killEarlierCommands(this.#files.commandsFolder).catch(() => {});
     const hasEnded = ({ State: { Running: isRunning, Status: status } }: ContainerDetails) => {
       this.isFrozen = status === "paused";
       return !isRunning && status !== "created";
     };
+    if (this.#id !== undefined) void databases.adopt(this.#id, this.#task).catch(databases.warn);
     const found = await this.#untilEnd(hasEnded, this.#detached.signal);
     this.#hasExited = true;
+    // What fails here is done before the next container gets the database, and before this one is removed.
+    await databases.settle(this.#id!).catch(databases.warn);
     // What fails here is done when the task is removed.
     if (!this.#hasPassedOn) void this.#project?.files.retire().catch(() => {});
     if ("code" in found) return found;

@@ -26,6 +26,7 @@ import { type Payloads, payloadData, TaskError } from "../contract.js";
 import { secretValues } from "../secret-values.js";
 import { needsInit } from "./container-attach.js";
 import { containerConfig } from "./container-config.js";
+import type { ContainerDatabases } from "./container-databases.js";
 import { inheritable, mountProblem, withInherited } from "./container-mounts.js";
 import type { ContainerProject } from "./container-project.js";
 import type { ContainerTask } from "./container-task.js";
@@ -54,6 +55,7 @@ export interface CreationDependencies {
   readonly problem?: ((engine: EngineInfo) => string | undefined) | undefined;
   readonly creations: Semaphore;
   readonly volumes: NodeVolumes;
+  readonly databases: ContainerDatabases;
   /** Without them, a mount of Docker's socket stays as it is. */
   readonly sockets?: NodeSockets;
 }

@@ -12,11 +12,12 @@ import type { CreationDependencies } from "./container-creation.js";
  * @throws EngineError
  */
 export async function removeContainer(
-  { client, containers, volumes: { kept } }: Pick<CreationDependencies, "client" | "containers" | "volumes">,
+  { client, containers, databases, volumes: { kept } }: CreationDependencies,
   id: string,
   anonymous: readonly EngineAnonymousVolume[],
   task?: Task,
 ): Promise<void> {
+  await databases.beforeRemoval(id);
   const staying = (anonymous.length > 0 && (await kept?.keep(id, task))) || [];
   await containers.remove(id, staying.length > 0);
   // The engine removes only the anonymous volumes that it created for this container.

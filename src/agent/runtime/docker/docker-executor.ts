@@ -44,6 +44,7 @@ import type { NodeVolumes } from "../../volumes/node-volumes.js";
 import { type Executor, NO_PAYLOADS, type Payloads, type RuntimeDescription } from "../contract.js";
 import type { TaskLogs } from "../task-logs.js";
 import { ContainerController, type ContainerDependencies } from "./container-controller.js";
+import { ContainerDatabases } from "./container-databases.js";
 import { ContainerLogs } from "./container-logs.js";
 import { leaveSharedContainer, removeContainer, removeTraces } from "./container-removal.js";
 import { imagesOf, readContainerTask } from "./container-task.js";
@@ -155,7 +156,12 @@ export class DockerExecutor implements Executor {
         this.#repair.observe(info);
         this.#fitness?.observe(info, this.#watch.backMs);
       },
-      onContainers: (containers) => this.#reportTasks(this.containers.runs.tasksIn(tasksOf(containers))),
+      onContainers: (containers) => {
+        this.#reportTasks(this.containers.runs.tasksIn(tasksOf(containers)));
+        // A task may have been reported as ended while the engine was away.
+        const { databases } = this.#deps;
+        for (const { Id, State } of containers) if (State === "exited") void databases.settle(Id).catch(databases.warn);
+      },
       onRemoved: (id) => options.onRemoved?.(id),
       onOther: () => options.onOther?.(),
       log,
@@ -176,6 +182,7 @@ export class DockerExecutor implements Executor {
         info: () => this.engineInfo,
       });
     const containers = new EngineContainers(this.#client, this.#watch, nodeId, clock, new ContainerRuns(stateDir, log));
+    const root = async () => containerRoot(await this.#watch.info());
     this.#deps = {
       client: this.#client,
       containers,
@@ -196,6 +203,7 @@ export class DockerExecutor implements Executor {
       clock,
       allowed,
       volumes,
+      databases: new ContainerDatabases({ client: this.#client, containers, volumes, stateDir, root, log }),
       sockets: { engine: socketPath, api: options.apiSockets },
     };
     this.logs = new ContainerLogs(this.#client, this.#deps.containers);
