@@ -9,7 +9,7 @@ import type { Cluster } from "../../scripts/fabric/cluster.js";
 import { dockerToolsEnvironment } from "../../scripts/fabric/docker-tools.js";
 import { makeImage } from "../../scripts/fabric/image.js";
 import { BUILD } from "../../scripts/fabric/programs.js";
-import { RUNTIME_FOLDER } from "../../src/model/nodes/local-sockets.js";
+import { runFolder } from "../../src/daemon/state/run-folder.js";
 import { oneLine } from "../../src/model/text/message-parts.js";
 import { directoryVolumeName } from "../../src/model/volumes/volume-directories.js";
 import { running, STEADY_LEADER, withCluster } from "../cluster/with-cluster.js";
@@ -182,10 +182,6 @@ test.serial("a database that is taken over, or sent to a volume, is backed up wi
     await tsctl("backup create shop_up");
     await cluster.until("shop_app runs", () => running(cluster, "shop_app").length === 1);
     t.is(await sql("shop_app", ROWS), "1,3");
-    await sql("sent_app", "INSERT INTO rows VALUES (3)");
-    await tsctl("down -p sent");
-    await tsctl("up -p sent --verify 0s -f", composeFile("laptop"));
-    t.is(await sql("sent_app", ROWS), "1,3");
   });
 });
 
@@ -279,7 +275,7 @@ test.serial("the commits in a container's log survive an update, a crash and a p
     await survives("a crash", () => cluster.outcomeMeanwhile(["exec", "db", "killall", "-9", "sqlite3", "sleep"]));
     await survives("a power cut", async () => {
       await cluster.powerOff("host2");
-      cluster.run("host2", ["sh", "-ec", 'umount --lazy "$0"; mount -t tmpfs -o mode=755 run "$0"', RUNTIME_FOLDER]);
+      cluster.run("host2", ["rm", "-r", join(runFolder(cluster.nodeId("host2")), "containers")]);
       cluster.heal("host2");
       await cluster.engines.of("host2").restart();
       await cluster.startDaemon("host2");
@@ -290,5 +286,30 @@ test.serial("the commits in a container's log survive an update, a crash and a p
       await update();
     };
     await survives("another file has taken its place", replace, "99");
+  });
+});
+
+test.serial("a sent database keeps its log's commits through restart and down, and a restore gets none", async (t) => {
+  await withCluster(t, "sr", SETTING, async (cluster) => {
+    const { tsctl, pathOf, sql } = await prepare(t, cluster);
+    mkdirSync(pathOf("shop"));
+    writeFileSync(pathOf("shop/compose.yaml"), PROJECT);
+    execFileSync("sqlite3", [pathOf("shop/app.db"), "PRAGMA journal_mode=WAL; CREATE TABLE rows (n)"]);
+    const project = (line: string) => tsctl(`${line} -f`, pathOf("shop/compose.yaml"));
+    const rowsAfter = async (row: number, event: () => Promise<unknown>): Promise<string> => {
+      await sql("shop_app", `INSERT INTO rows VALUES (${row})`);
+      t.not(await tsctl("exec shop_app stat -c %s /app.db-wal"), "0");
+      await event();
+      await cluster.until("it runs", () => running(cluster, "shop_app").length === 1);
+      return sql("shop_app", `${ROWS}; PRAGMA integrity_check`);
+    };
+    const up = () => project("up --verify 0s --copy-once app.db");
+    await up();
+    t.is(await rowsAfter(1, () => project("restart")), "1 ok");
+    t.is(await rowsAfter(2, () => project("down").then(up)), "1,2 ok");
+    const name = /shop_\S+db\S*/.exec(await tsctl("volume ls -q"))![0];
+    await tsctl("backup create", name);
+    await cluster.until("it runs", () => running(cluster, "shop_app").length === 1);
+    t.is(await rowsAfter(3, () => tsctl(`backup restore ${name} --force`)), "1,2 ok");
   });
 });
