@@ -19,6 +19,7 @@ import {
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { promisify } from "node:util";
+import { within } from "../../src/async/timeout.js";
 import { localSockets } from "../../src/model/nodes/local-sockets.js";
 import type { ClusterOptions } from "./cluster-options.js";
 import {
@@ -49,6 +50,7 @@ export const CONTROL = resolve(import.meta.dirname, "../../src/cli/main.js");
 const REMOTE_PORT = 2377;
 /** Debian's `nobody`, which exists on every host and owns no files. */
 const MANAGER_USER = "nobody";
+const KILL_INTERVAL_MS = 1500;
 const DEFAULT_TIMEOUT_MS = 60_000;
 
 /** Matches tsctl's errors while the managers elect a leader, and until the agents have found it. */
@@ -438,11 +440,15 @@ export class Cluster {
   async #end(name: string): Promise<void> {
     const { process: daemon, stateDir } = this.#daemon(name);
     const isRunning = daemon.exitCode === null && daemon.signalCode === null;
+    const kills = setInterval(() => void this.engines.killTasks(name), KILL_INTERVAL_MS);
     if (isRunning && this.nodeId(name) !== "")
       await new NodeClient(this.nodeSocketOf(name)).leave(true).catch(() => {});
+    clearInterval(kills);
     await this.stopDaemon(name);
     await this.engines.settled();
-    if (readdirSync(stateDir).some((entry) => entry !== "tswarmd.pid")) this.leave(name);
+    if (readdirSync(stateDir).every((entry) => entry === "tswarmd.pid")) return;
+    await within(KILL_INTERVAL_MS, this.engines.killTasks(name));
+    this.leave(name);
   }
 
   /** `tswarmd leave`: it ends the tasks, and removes the node's namespaces, links, rules and cgroups. */

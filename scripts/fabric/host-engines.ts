@@ -2,8 +2,10 @@
 import { execFileSync } from "node:child_process";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
+import { TASK_LABEL } from "../../src/model/labels/spec-labels.js";
 import { RUNTIME_FOLDER } from "../../src/model/nodes/local-sockets.js";
 import { Engine, type EngineSettings } from "./engine.js";
+import { askEngine } from "./engine-api.js";
 import { EngineHost } from "./engine-host.js";
 import { type FabricHost, inNamespaceCommand } from "./host-fabric.js";
 
@@ -109,6 +111,16 @@ export class HostEngines {
     const failure = this.#engines.get(name)?.powerOff() ?? this.#withoutEngine.get(name)?.endProcesses();
     if (failure) this.#powerFailures.push(failure);
     await failure;
+  }
+
+  /** Kills the containers of tasks, so that the end of a test waits for no grace period. An engine may be down or hang. */
+  async killTasks(name: string): Promise<void> {
+    const socket = this.#engines.get(name)?.socket;
+    if (socket === undefined) return;
+    const filters = encodeURIComponent(JSON.stringify({ label: [TASK_LABEL] }));
+    const listed = await askEngine(socket, "GET", `/containers/json?filters=${filters}`).catch(() => "[]");
+    const containers: readonly { readonly Id: string }[] = JSON.parse(listed);
+    await Promise.allSettled(containers.map(({ Id }) => askEngine(socket, "POST", `/containers/${Id}/kill`)));
   }
 
   /** Resolves when no {@link powerOff} is in progress, which would kill a command that is started on its host. */

@@ -56,6 +56,8 @@ export interface AbsentSecret {
   readonly name: string;
   /** As it is written. */
   readonly path: string;
+  /** The version that the project had at its `down`. */
+  readonly keptId?: string | undefined;
   /** The error if the cluster does not have the secret either; undefined if no service lists it. */
   readonly refusal: string | undefined;
 }

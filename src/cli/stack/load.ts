@@ -8,12 +8,15 @@ import type { DeployedCheckout } from "../../api/generated/tswarm/v1/checkout.js
 import type { ClusterImage } from "../../api/generated/tswarm/v1/cluster_images.js";
 import type { PlannedPins } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { APPLY_FLAG } from "../../model/stacks/ignored-by-docker.js";
+import { EMPTY_VOLUMES_FLAG } from "../../model/stacks/releases.js";
 import { canMakeAttachable } from "../../operations/attachable-networks.js";
 import type { Connection } from "../../operations/connection.js";
 import { previewImages } from "../../operations/image/service-writes.js";
 import { findByNames } from "../../operations/image/short-names.js";
 import { checkPastedLabels } from "../../rollout/checks/check-labels.js";
+import type { PlanWarning } from "../../rollout/checks/check-volumes.js";
 import { runPlanChecks } from "../../rollout/checks/plan-checks.js";
+import { Refusal } from "../../rollout/checks/refusal.js";
 import { withHandovers } from "../../rollout/plan/handover-plan.js";
 import { type LiveObjects, readLiveObjects } from "../../rollout/plan/live-stack.js";
 import { planDeployment, type StackPlan } from "../../rollout/plan/plan.js";
@@ -237,6 +240,7 @@ export async function planStack(
     ignoreOrder: flags.isFalse("--wait-order"),
     isPruned: flags.isSet("--prune"),
   });
+  if (stack.meaning && !flags.isSet(EMPTY_VOLUMES_FLAG)) refuseGoneVolumes(checked);
   const ofExternal = await missingExternalVolumes(connection, stack, plan);
   const left = await leftData(connection, plan, live, flags.isSet("--prune"));
   const warnings = [...checked.map(({ text }) => text), ...ofExternal, ...ofClashes, ...left.warnings];
@@ -244,6 +248,16 @@ export async function planStack(
   printWarnings(terminal, warnings);
   printNotes(terminal, left.notes);
   return { plan, live, warnings: [...ofKeys, ...warnings] };
+}
+
+/** @throws Refusal */
+function refuseGoneVolumes(warnings: readonly PlanWarning[]): void {
+  const names = [...new Set(warnings.flatMap(({ goneVolume }) => goneVolume ?? []))];
+  if (names.length === 0) return;
+  throw new Refusal(
+    names.map((name) => `volume ${name} has had data, but is gone from its node, as after a prune`),
+    `restore a backup with "tsctl backup restore ${names[0]}", or add ${EMPTY_VOLUMES_FLAG} to start without that data`,
+  );
 }
 
 /** A leader that runs Docker cannot make a network attachable, so that is only reported. */

@@ -10,11 +10,12 @@ import type { CommandDefinition } from "../command-maker.js";
 import { ExitCode } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import { forEachArgument } from "../inspect.js";
-import type { Action } from "../invocation.js";
+import type { Invocation } from "../invocation.js";
 import { StackDisplay } from "./display.js";
 import { stayingVolumes } from "./volumes.js";
 
-const removeStacks: Action = async (invocation) => {
+/** @param isDown whether secrets, configs and releases stay */
+export async function removeStacks(invocation: Invocation, isDown = false): Promise<number> {
   const { terminal, settings } = invocation;
   const flags = new FlagReader(invocation.flags);
   const detach = flags.isSet("--detach");
@@ -35,6 +36,7 @@ const removeStacks: Action = async (invocation) => {
         signal: interrupt.signal,
         waitTimeoutMs: settings.waitTimeoutMs,
         detach,
+        isDown,
         did: (change) => display.did(change),
         tell: (text) => display.tell(text),
       });
@@ -49,14 +51,14 @@ const removeStacks: Action = async (invocation) => {
   } catch (error) {
     if (!interrupt.signal.aborted) throw error;
     display.conclude(
-      "stopped waiting: the services are removed, but the rest of the stack may remain; run the command again to remove their networks, secrets and configs",
+      `stopped waiting: the services are removed, but the rest of the stack may remain; run the command again to remove their networks${isDown ? "" : ", secrets and configs"}`,
     );
     return ExitCode.interrupted;
   } finally {
     restore();
     display.end();
   }
-};
+}
 
 /** Defines `tsctl stack rm` and its flags. */
 export const STACK_RM_COMMAND: CommandDefinition = {
@@ -65,5 +67,5 @@ export const STACK_RM_COMMAND: CommandDefinition = {
       .option("-d, --detach", "Exit without waiting for the tasks to stop")
       .option("-q, --quiet", "Suppress progress output");
   },
-  run: removeStacks,
+  run: (invocation) => removeStacks(invocation),
 };

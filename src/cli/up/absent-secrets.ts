@@ -3,6 +3,7 @@
 import type { Secret, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { SecretSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { Connection } from "../../operations/connection.js";
+import { releasesIfAny } from "../../operations/history/releases.js";
 import { listSecrets } from "../../operations/objects.js";
 import { nameOf } from "../../rollout/plan/live-stack.js";
 import { payloadsInUse, routeSecrets, versionsOf } from "../../rollout/plan/payload-versions.js";
@@ -25,24 +26,28 @@ export async function withAbsentSecrets(
   if (!absentSecrets) return stack;
   const all = await listSecrets(connection);
   const inUse = payloadsInUse(services.map(({ spec }) => spec));
+  const { releases } = await releasesIfAny(connection, stack.name);
+  const atDown = releases.findLast(({ down }) => down)?.down?.secretIds ?? [];
   const ofRoutes = stack.services.flatMap(({ spec }) => routeSecrets(stack.name, spec));
   const deployedVersion = (spec: SecretSpec): Secret | undefined => {
     const versions = versionsOf(spec, all, stack.name);
     // Of several versions that nothing uses, the newest may be that of a release which was taken back.
     if (versions.length === 1 || ofRoutes.includes(nameOf({ spec }))) return versions.at(-1);
-    return versions.findLast(({ id }) => inUse.has(id));
+    return versions.findLast(({ id }) => inUse.has(id)) ?? versions.findLast(({ id }) => atDown.includes(id));
   };
+  const keptIds = new Map<string, string | undefined>();
   const secrets = stack.secrets.flatMap((spec): SecretSpec | [] => {
     const absent = absentSecrets.find(({ name }) => name === nameOf({ spec }));
     if (!absent) return spec;
-    const deployed = deployedVersion(spec)?.spec;
+    const { id, spec: deployed } = deployedVersion(spec) ?? {};
+    if (id !== undefined && !inUse.has(id)) keptIds.set(absent.name, id);
     // An empty file is deployed as a template. Any other change of the driver needs the content.
     const { templating = deployed?.templating } = spec;
     if (deployed && !deployed.driver && templating?.name === deployed.templating?.name) return { ...spec, templating };
     if (absent.refusal !== undefined) throw new UsageError(absent.refusal);
     return [];
   });
-  return { ...stack, secrets };
+  return { ...stack, secrets, absentSecrets: absentSecrets.map((one) => ({ ...one, keptId: keptIds.get(one.name) })) };
 }
 
 /** @param stack as it will be deployed */

@@ -67,7 +67,7 @@ export function addFolderFlags(command: Command): void {
     )
     .option(
       EMPTY_VOLUMES_FLAG,
-      "Deploy even if a bind mount's earlier data is lost or is in another folder, and start without that data",
+      "Deploy even if the earlier data of a volume or bind mount is lost or is in another folder, and start without that data",
     );
   markAnswers(command, "--follow", "--keep", "--copy-once", "--start-empty", OWNERS_FLAG, EMPTY_VOLUMES_FLAG);
 }

@@ -1,7 +1,7 @@
 /** Gives a release of `up` or `stack deploy` its watch and its undo, and that of a project its order. */
 import type { DeploymentPlan, PlannedService } from "../../api/generated/tswarm/v1/deployments.js";
 import { changesServices } from "../../model/stacks/deployments.js";
-import { isGood } from "../../model/stacks/releases.js";
+import { isGood, sinceDown } from "../../model/stacks/releases.js";
 import { hasFinished } from "../../model/stacks/runs-once.js";
 import { isRunningWanted } from "../../model/task-states.js";
 import type { Connection } from "../../operations/connection.js";
@@ -58,7 +58,7 @@ export async function planRelease(
 /** A first release is never removed: its logs and its data are what its user needs next. */
 async function hasEarlierVersion(connection: Connection, stack: string): Promise<boolean> {
   const { releases } = await releasesIfAny(connection, stack);
-  if (releases.length > 0) return releases.some(isGood);
+  if (sinceDown(releases).length > 0) return sinceDown(releases).some(isGood);
   // Docker's client and Docker's leader record no releases, and some certificates cannot read them.
   return (await listServices(connection, { labels: { [STACK_LABEL]: stack } })).length > 0;
 }

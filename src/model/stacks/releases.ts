@@ -41,6 +41,11 @@ export function keptReleases(releases: readonly Release[]): readonly Release[] {
   return good.filter((release) => kept.includes(release) || release.number === unreachedTarget(releases));
 }
 
+/** Returns the releases after the last `down`. Only those describe the present services. */
+export function sinceDown(releases: readonly Release[]): readonly Release[] {
+  return releases.slice(releases.findLastIndex(({ down }) => down) + 1);
+}
+
 /** Returns the target of a rollback that is under way or has failed. */
 function unreachedTarget(releases: readonly Release[]): number | undefined {
   const newest = releases.at(-1);
@@ -49,7 +54,10 @@ function unreachedTarget(releases: readonly Release[]): number | undefined {
 
 export function expiredReleases(releases: readonly Release[]): readonly Release[] {
   const kept = keptReleases(releases);
-  return releases.slice(0, -LISTED_RELEASES).filter((release) => !kept.includes(release));
+  // A kept release finds its networks by the record of the `down` that came after it.
+  const isNeeded = (one: Release): boolean =>
+    kept.includes(one) || (!!one.down && one.number > (kept[0]?.number ?? Infinity));
+  return releases.slice(0, -LISTED_RELEASES).filter((release) => !isNeeded(release));
 }
 
 /**

@@ -26,6 +26,8 @@ export interface PlanWarning {
   /** The services whose new tasks would not start until somebody helps. */
   readonly stalls: readonly string[];
   readonly isAboutMissingVolume?: boolean;
+  /** A volume that has had data and is gone, although nobody has removed it by name. */
+  readonly goneVolume?: string | undefined;
 }
 
 /**
@@ -52,6 +54,7 @@ export async function checkVolumes(
         const wait = waits.find(({ warning }) => warning === text);
         // The leader sees one service at a time, and names only two of its volumes.
         if (wait?.kind === "split" && splits.some(({ services }) => services.includes(service.name))) return [];
+        if (wait?.kind === "gone") return { text: named(text), stalls: [], goneVolume: wait.volume };
         const stalls = wait && isLasting(wait, changed) ? [service.name] : [];
         return { text: named(text), stalls, isAboutMissingVolume: wait?.kind === "missing" };
       });

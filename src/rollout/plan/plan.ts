@@ -164,7 +164,8 @@ function hasNewCredentials(live: ServiceSpec, wanted: ServiceSpec): boolean {
 }
 
 function planPayloads(stack: Stack, live: LiveObjects): readonly PayloadPlan[] {
-  const inUse = payloadsInUse(live.services.map(({ spec }) => spec));
+  const kept = (stack.absentSecrets ?? []).flatMap(({ keptId }) => keptId ?? []);
+  const inUse = new Set([...payloadsInUse(live.services.map(({ spec }) => spec)), ...kept]);
   const ofRoutes = stack.services.flatMap(({ spec }) => routeSecrets(stack.name, spec));
   const secrets = stack.secrets.map((spec) => {
     const versions = versionsOf(spec, live.secrets, stack.name);

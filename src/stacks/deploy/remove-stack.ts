@@ -1,9 +1,12 @@
 /** Removes a whole stack, in the order in which its parts need each other. */
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
-import type { Connection } from "../../operations/connection.js";
+import { ReleasesService } from "../../api/generated/tswarm/v1/releases.js";
+import { type Connection, unlessStatus } from "../../operations/connection.js";
 import { ClientError, unlessFailed } from "../../operations/failure.js";
+import { releasesIfAny } from "../../operations/history/releases.js";
 import { listTasks } from "../../operations/objects.js";
 import { type PollOptions, pollOrFail } from "../../operations/poll.js";
+import { Status } from "../../operations/rpc-status.js";
 import { findStack, remove } from "../../rollout/clean-up.js";
 import type { StackObject } from "../../rollout/plan/plan.js";
 import { isWantedRun } from "../../rollout/progress/stack-view.js";
@@ -15,18 +18,26 @@ export interface RemovalOptions extends PollOptions {
   tell(text: string): void;
 }
 
+/** What `down` removes. It keeps secrets and configs, of which the cluster may have the only copy. */
+export function isRemovedByDown({ kind }: StackObject): boolean {
+  return kind === "service" || kind === "network";
+}
+
 /**
- * Removes all objects of a stack, and waits until its tasks have stopped.
+ * Removes the objects of a stack, and waits until its tasks have stopped.
  * @returns what something else still uses: with `detach` the networks of tasks that are about to stop, otherwise what services of others refer to
  * @throws ClientError when there is no such stack, or when it takes too long
  */
 export async function removeStack(
   connection: Connection,
   stack: string,
-  options: RemovalOptions & { readonly detach: boolean },
+  options: RemovalOptions & { readonly detach: boolean; readonly isDown?: boolean },
 ): Promise<readonly StackObject[]> {
-  const objects = await findStack(connection, stack);
-  if (objects.length === 0) throw new ClientError(`no such stack: ${stack}`);
+  const found = await findStack(connection, stack);
+  const hasReleases = (await releasesIfAny(connection, stack)).releases.some(({ down }) => down);
+  if (found.length === 0 && !hasReleases) throw new ClientError(`no such stack: ${stack}`);
+  const objects = options.isDown ? found.filter(isRemovedByDown) : found;
+  if (options.isDown) await unlessStatus(Status.UNIMPLEMENTED, connection.call(ReleasesService.keep, { stack }));
   const removeAll = async (removals: readonly StackObject[]) => {
     const left: StackObject[] = [];
     for (const removal of removals) {
@@ -36,6 +47,7 @@ export async function removeStack(
     return left;
   };
   await removeAll(objects.filter(({ kind }) => kind === "service"));
+  if (hasReleases && !options.isDown) await connection.call(ReleasesService.forget, { stack });
   const runs = (await listTasks(connection, { labels: { [STACK_LABEL]: stack } })).filter(isWantedRun);
   // One that has ended meanwhile is gone already.
   for (const { id } of runs) await unlessFailed(connection.call(ControlService.removeTask, { taskId: id }));

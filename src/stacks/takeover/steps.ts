@@ -16,6 +16,7 @@ import { boundDevice, hostPathOf } from "../../model/volumes/volume-directories.
 import { containerOf, mountsOf } from "../../model/workload.js";
 import { type Connection, hasStatus, unlessStatus } from "../../operations/connection.js";
 import { ClientError } from "../../operations/failure.js";
+import { releasesIfAny } from "../../operations/history/releases.js";
 import { askEachNode } from "../../operations/nodes/ask-each-node.js";
 import { byName, listNodes } from "../../operations/objects.js";
 import { patientConnection } from "../../operations/patient-connection.js";
@@ -117,8 +118,11 @@ export async function undoTakeover(
     const request = { id: deployment!.id, stack, cursor: "", hasSeenFailure: true, interrupts: true };
     if (!isOver(deployment!)) await connection.call(DeploymentsService.follow, request);
   }
+  // What an earlier `down` has kept is not the takeover's to remove.
+  const { releases } = await releasesIfAny(connection, stack);
+  const isDown = releases.some(({ down }) => down);
   if ((await findStack(connection, stack)).length > 0)
-    await removeStack(connection, stack, { ...options, detach: false });
+    await removeStack(connection, stack, { ...options, detach: false, isDown });
   const limitMs = record.containers.length * CONTAINER_MS;
   await connection.call(ComposeProjectsService.restore, { ...record, project: stack }, limitMs);
   await connection.call(ControlService.removeConfig, { configId: config.id });

@@ -106,7 +106,7 @@ soakTest("flags replace the service's settings, and a volume without data is emp
   t.is(run(flags, "echo $ENTERED $TOKEN $COLOUR $(id -un) $PWD").stdout, "other green nobody /tmp\n");
   t.like(run("shop_idle", "touch /data/new"), {
     status: 1,
-    stderr: `tsctl: /data is empty and read-only: no available node has data of volume shop_unused\ntouch: /data/new: Read-only file system\n`,
+    stderr: `tsctl: /data is empty and read-only: no node has data of volume shop_unused\ntouch: /data/new: Read-only file system\n`,
   });
 });
 

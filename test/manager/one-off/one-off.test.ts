@@ -6,6 +6,7 @@ import { Service } from "../../../src/api/generated/docker/swarmkit/v1/objects.j
 import { ServiceSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { Mount_Type as MountType, TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { OneOffTasksService } from "../../../src/api/generated/tswarm/v1/one_off.js";
+import { PINS } from "../../../src/manager/features/storage/volumes/records.js";
 import { oneOffMounts } from "../../../src/manager/features/tasks/one-off/mounts.js";
 import { toolboxTask } from "../../../src/manager/features/tasks/one-off/toolbox-task.js";
 import { isOneOff } from "../../../src/model/labels/task-label.js";
@@ -13,6 +14,7 @@ import { oneLine } from "../../../src/model/text/message-parts.js";
 import { containerOf } from "../../../src/model/workload.js";
 import { AGENT_LABELS } from "../../agent-labels.js";
 import { execute } from "../../cli/run.js";
+import { serveVolumes } from "../../cli/serve-volumes.js";
 import { withOneLine } from "../../one-line.js";
 import { processService, TestCluster } from "../test-cluster.js";
 
@@ -93,6 +95,22 @@ for (const [title, source, replicas, labels, wanted] of [
     t.is(plan.notes.length, Number(wanted.readonly));
   });
 }
+
+test("run fails if the node that has its volume takes no tasks", async (t) => {
+  const cluster = await TestCluster.start(t, 1);
+  const { store } = cluster.manager;
+  const mounts = [{ type: MountType.VOLUME, source: "rows", target: "/rows" }];
+  serveVolumes(t, cluster, new Set());
+  const mode = { $case: "replicated", value: { replicas: 1 } } as const;
+  const task = { runtime: { $case: "container", value: { image: IMAGE, mounts } } } as const;
+  await cluster.createService(ServiceSpec.fromPartial({ annotations: { name: "db" }, mode, task }));
+  await cluster.until("the volume is used", () => store.view((read) => !!PINS.get(read, "rows")?.hasData));
+  const tsctl = (line: string) => execute(["-s", cluster.socket, ...line.split(" ")]);
+  t.like(await tsctl("node update --availability pause host1"), { status: 0 });
+  const { status, stderr } = await tsctl("run db -- tar c /rows");
+  t.is(status, 1);
+  t.regex(oneLine(stderr), /volume rows is on node host1, which takes no tasks/);
+});
 
 test("run says in one line why there can be no task, and leaves none", async (t) => {
   const cluster = await TestCluster.start(t, 1);

@@ -279,9 +279,10 @@ export class DockerExecutor implements Executor {
 
   /**
    * Removes all containers of the node.
+   * @param stopTasks is called first, when the engine answers
    * @throws Error when the engine does not answer in time; its message says what to do then
    */
-  async clear(timeoutMs: number): Promise<void> {
+  async clear(timeoutMs: number, stopTasks?: () => Promise<void>): Promise<void> {
     if (!(await this.#atMost(timeoutMs, this.#watch.available()))) {
       const { state } = this.#watch;
       const reason = state.kind === "away" ? state.reason : "the Docker Engine is not responding";
@@ -290,6 +291,7 @@ export class DockerExecutor implements Executor {
         `the containers of this node's tasks could not be removed, and may still be on this host; ${reason}; when the engine is back, remove those containers with "docker rm -f"; to list their IDs, run "docker ps -aqf label=${label}"`,
       );
     }
+    await stopTasks?.();
     await Promise.all((await this.list()).map((id) => this.purge(id)));
     await this.#proof.clear();
   }

@@ -25,7 +25,7 @@ import { addExtension } from "../../../resource-records.js";
 import { EVENTS_PER_VERSION, type Lane, laneOf } from "./lanes.js";
 import { judgeReplaced } from "./release-convergence.js";
 import { withEndedReleases } from "./release-needs.js";
-import { forgetService } from "./releases.js";
+import { forgetPayload, forgetService } from "./releases.js";
 import { recordRevision } from "./revision-records.js";
 
 const MAX_MESSAGE_LENGTH = 1000;
@@ -87,10 +87,13 @@ function eventsOf(
       return listed(change.previous ? clusterUpdate(change.previous, change.object) : clusterCreation(change.object));
     case "network":
     case "secret":
-    case "config":
-      return listed(objectEvent(change)).map((event) =>
-        change.action === "remove" ? withEndedReleases(event, change, tx) : event,
-      );
+    case "config": {
+      const events = listed(objectEvent(change));
+      if (change.action !== "remove") return events;
+      const named = events.map((event) => withEndedReleases(event, change, tx));
+      if (change.kind !== "network") forgetPayload(tx, change.object);
+      return named;
+    }
     case "resource":
       return features.all.flatMap((feature) => feature.events?.({ ...change, all, author }, tx) ?? []);
     default:

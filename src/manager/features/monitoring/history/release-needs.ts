@@ -9,7 +9,7 @@ import { Overlay } from "../../../../store/overlay.js";
 import { nameKey, type StoreReader } from "../../../../store/tables.js";
 import { specDependencies } from "../../../task-rules/task-references.js";
 import { routeSecrets } from "../../ingress/route-secrets.js";
-import { allKeptReleases } from "./release-records.js";
+import { allKeptReleases, releasesOf } from "./release-records.js";
 import { findRevision } from "./revision-records.js";
 
 interface ReleasedSpec {
@@ -55,6 +55,8 @@ export function withEndedReleases(event: NewEvent, { kind, object }: StoreEvent,
   before.put(kind, object);
   const ended = allKeptReleases(read).filter((release) => {
     const [had, has] = [idsNeededBy(before, release), idsNeededBy(read, release)];
+    // A network that `down` removes returns with the next deployment.
+    if (releasesOf(read, release.stack).some(({ down }) => down?.networkNames[object.id])) return false;
     // A route falls back to an earlier version of its secret.
     return had.includes(object.id) && (has.includes(object.id) || has.length < had.length);
   });

@@ -28,6 +28,7 @@ import { specVersionOf } from "../../../orchestrator/new-task.js";
 import { withoutCredentials } from "../../../task-rules/registry-credentials.js";
 import { missingObjects } from "../../../task-rules/task-references.js";
 import { routeSecrets } from "../../ingress/route-secrets.js";
+import { withPresentNetworks } from "./project-down.js";
 import { isAwaited, isMixOf, withPresentState } from "./release-comparison.js";
 import { judgedReleases } from "./release-convergence.js";
 import { releasesOf, servicesOf, stackOf } from "./release-records.js";
@@ -115,10 +116,13 @@ export function obstacleOf(
 ): string | undefined {
   if (!isGood(release)) return "its deployment did not succeed";
   if (!keptReleases(releases).includes(release)) return `only the last ${KEPT_RELEASES} releases are kept`;
+  if (releases.at(-1)?.down && servicesOf(read, release.stack).length === 0)
+    return 'the project is down, so "tsctl up" has to start it first';
   for (const { name, id, revision } of release.services) {
     if (only !== undefined && name !== only) continue;
-    const spec = findRevision(read, id, revision)?.revision.spec;
-    if (!spec) return `the settings of service ${name} are no longer in the history`;
+    const kept = findRevision(read, id, revision)?.revision.spec;
+    if (!kept) return `the settings of service ${name} are no longer in the history`;
+    const spec = withPresentNetworks(read, kept, releases);
     const ofRoutes = routeSecrets(read, spec).filter((one) => read.find("secret", "name", nameKey(one)).length === 0);
     const [missing] = [...missingObjects(read, spec), ...ofRoutes.map((one) => `secret ${one}`)];
     if (missing) return `the ${missing} of service ${name} was removed`;
@@ -172,9 +176,10 @@ export function planService(
 ): RestoredService {
   const kept = findRevision(read, id, revision)!;
   const present = serviceNamed(read, name);
-  const later = releasesOf(read, release.stack).filter(({ number }) => number > release.number);
+  const releases = releasesOf(read, release.stack);
+  const later = releases.filter(({ number }) => number > release.number);
   const isScaledSince = later.some(({ origin }) => origin?.scaled.includes(name));
-  const old = kept.revision.spec!;
+  const old = withPresentNetworks(read, kept.revision.spec!, releases);
   const spec = present ? withPresentState(old, present.spec!, isScaledSince) : old;
   const changes = present ? serviceChanges({ spec: withoutCredentials(present.spec!) }, { spec }, read) : [];
   // A release that records other clients' writes has no `depends_on`, so the later releases are asked too.

@@ -5,6 +5,8 @@ import {
   ServiceRollback_Action as Action,
   type BeginReleaseRequest,
   type FinishReleaseRequest,
+  type ForgetReleasesRequest,
+  type KeepReleasesRequest,
   type ListReleasesRequest,
   type ListReleasesResponse,
   type PlanRollbackRequest,
@@ -33,7 +35,7 @@ import {
   unchangedServices,
   undoneRelease,
 } from "./release-rollback.js";
-import { beginRelease, finishRelease, withRevisions } from "./releases.js";
+import { beginRelease, finishRelease, forgetReleases, keepReleases, withRevisions } from "./releases.js";
 import { runningReleases } from "./running-releases.js";
 
 export function releasesService(context: ControlContext): UntypedServiceImplementation {
@@ -44,6 +46,14 @@ export function releasesService(context: ControlContext): UntypedServiceImplemen
     })),
     finish: controlWrite(context, async (_, request: FinishReleaseRequest) => {
       await withRevisions(store, request.stack, (tx) => finishRelease(tx, request));
+      return {};
+    }),
+    keep: controlWrite(context, async (_, { stack }: KeepReleasesRequest) => {
+      await withRevisions(store, stack, (tx) => keepReleases(tx, stack));
+      return {};
+    }),
+    forget: controlWrite(context, async (_, { stack }: ForgetReleasesRequest) => {
+      await store.update((tx) => forgetReleases(tx, stack));
       return {};
     }),
     list: control(context, (request: ListReleasesRequest) => store.view((read) => listReleases(read, request))),

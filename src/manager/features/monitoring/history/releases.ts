@@ -1,7 +1,7 @@
 /** Records the releases of stacks, and forgets what no release needs any more. */
 
 import { isDeepStrictEqual } from "node:util";
-import type { Service } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Config, Secret, Service } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../../../api/generated/docker/swarmkit/v1/specs.js";
 import type { Author } from "../../../../api/generated/tswarm/v1/history.js";
 import {
@@ -11,8 +11,8 @@ import {
   type ReleasedService,
   Release_State as State,
 } from "../../../../api/generated/tswarm/v1/releases.js";
-import { STACK_NAME } from "../../../../model/labels/stack-labels.js";
-import { expiredReleases, isGood, MAX_RELEASE_MESSAGE } from "../../../../model/stacks/releases.js";
+import { STACK_LABEL, STACK_NAME } from "../../../../model/labels/stack-labels.js";
+import { expiredReleases, isGood, MAX_RELEASE_MESSAGE, sinceDown } from "../../../../model/stacks/releases.js";
 import { limitUnapplied } from "../../../../model/stacks/unapplied.js";
 import { failedPrecondition, invalidArgument, notFound } from "../../../../rpc/status-error.js";
 import { StoreError } from "../../../../store/errors.js";
@@ -20,7 +20,9 @@ import type { Store } from "../../../../store/store.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import type { Transaction } from "../../../../store/transaction.js";
 import { serviceName } from "../../../calls/names.js";
+import { mayBeginDefault } from "../../../derived-defaults.js";
 import { addExtension, type RecordWriter } from "../../../resource-records.js";
+import { describeDown } from "./project-down.js";
 import { withImageCommit } from "./release-commit.js";
 import { releasedAs, withFinished, withSchemaMigrations } from "./release-comparison.js";
 import { judgedReleases, unrecordedRelease } from "./release-convergence.js";
@@ -104,7 +106,7 @@ export function finishRelease(tx: Transaction, { stack, number, state }: FinishR
   const earlier = releasesOf(tx, stack).filter((one) => one.number < number);
   const finished = withSchemaMigrations(tx, { ...release, state, services }, earlier);
   if (services.length > 0) save(tx, { ...finished, origin: withImageCommit(tx, finished, earlier) });
-  else removeReleases(tx, releasesOf(tx, stack));
+  else removeReleases(tx, sinceDown(releasesOf(tx, stack)));
   removeOrphans(tx);
 }
 
@@ -126,7 +128,7 @@ function presentServices(tx: RecordWriter, stack: string): readonly ReleasedServ
     .sort((a, b) => a.name.localeCompare(b.name));
 }
 
-/** A service's revisions outlast it while a kept release names it. The releases of a stack end with its last service. */
+/** A service's revisions outlast it while a kept release names it. The releases of a stack end with its last service, unless `down` has kept them. */
 export function forgetService(tx: Transaction, service: Service): void {
   const stack = stackOf(service);
   const releases = stack === undefined ? [] : releasesOf(tx, stack);
@@ -134,9 +136,33 @@ export function forgetService(tx: Transaction, service: Service): void {
     removeRevisions(tx, service.id);
     return;
   }
-  if (servicesOf(tx, stack!).length === 0) removeReleases(tx, releases);
-  else noteRemoval(tx, releases.at(-1)!, serviceName(service));
+  if (servicesOf(tx, stack!).length === 0) removeReleases(tx, sinceDown(releases));
+  else if (!releases.at(-1)!.down) noteRemoval(tx, releases.at(-1)!, serviceName(service));
   removeOrphans(tx);
+}
+
+/** Lets the releases of a project outlast its services. @throws StatusError */
+export function keepReleases(tx: Transaction, stack: string): void {
+  if (!mayBeginDefault(tx) || servicesOf(tx, stack).length === 0) return;
+  recordPresent(tx, stack);
+  const releases = releasesOf(tx, stack);
+  if (releases.length > 0) save(tx, { ...releases.at(-1)!, down: describeDown(tx, releases) });
+}
+
+/** Removes the releases that `down` has kept, unless the stack has services again. */
+export function forgetReleases(tx: Transaction, stack: string): void {
+  const releases = releasesOf(tx, stack);
+  if (!releases.some(({ down }) => down) || servicesOf(tx, stack).length > 0) return;
+  removeReleases(tx, releases);
+  removeOrphans(tx);
+}
+
+/** After `down`, the `stack rm` of Docker's client finds only secrets and configs. The releases end with the last of them. */
+export function forgetPayload(tx: Transaction, { spec }: Secret | Config): void {
+  const stack = spec?.annotations?.labels[STACK_LABEL];
+  if (stack === undefined || !releasesOf(tx, stack).some(({ down }) => down)) return;
+  const left = [...tx.all("secret"), ...tx.all("config")];
+  if (!left.some((one) => one.spec?.annotations?.labels[STACK_LABEL] === stack)) forgetReleases(tx, stack);
 }
 
 /** A release under way has no services yet, so what its deployment prunes is not noted. */
@@ -153,9 +179,10 @@ function removeOrphans(tx: RecordWriter): void {
 export function orphanedReleases(read: StoreReader): readonly string[] {
   const stacks = new Set(read.all("service").map(stackOf));
   return read.find("resource", "kind", RELEASES.kind).flatMap((one) => {
-    const { stack, state } = RELEASES.of(one);
+    const { stack, state, number } = RELEASES.of(one);
     // The first deployment of a stack may be under way.
-    return stacks.has(stack) || state === State.UNFINISHED ? [] : one.id;
+    if (stacks.has(stack) || state === State.UNFINISHED) return [];
+    return sinceDown(releasesOf(read, stack)).some((release) => release.number === number) ? one.id : [];
   });
 }
 

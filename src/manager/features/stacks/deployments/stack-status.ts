@@ -11,7 +11,7 @@ import type { Release } from "../../../../api/generated/tswarm/v1/releases.js";
 import { compareTimes } from "../../../../api/time.js";
 import { isOver } from "../../../../model/stacks/deployments.js";
 import { isStopped } from "../../../../model/stacks/handover-stop.js";
-import { isFoundRelease } from "../../../../model/stacks/releases.js";
+import { isFoundRelease, sinceDown } from "../../../../model/stacks/releases.js";
 import { stateOf } from "../../../../model/task-states.js";
 import { hasRecentUpdate } from "../../../../model/updates/recent-update.js";
 import type { StoreReader } from "../../../../store/tables.js";
@@ -31,7 +31,9 @@ export function stackStatuses(read: StoreReader, only: string, nowMs: number): r
     .sort((a, b) => a.number - b.number);
   const servicesByStack = Map.groupBy(all.length > 0 ? read.all("service") : [], stackOf);
   const deployments = Map.groupBy(deploymentsOf(read, only), ({ stack }) => stack);
-  return [...Map.groupBy(all, ({ stack }) => stack)].map(([stack, releases]) => {
+  return [...Map.groupBy(all, ({ stack }) => stack)].flatMap(([stack, listed]) => {
+    const releases = sinceDown(listed);
+    if (releases.length === 0) return [];
     const services = servicesByStack.get(stack) ?? [];
     // A later deployment that changed nothing makes no release, but shows that the stack is as intended.
     const isIntended = deployments

@@ -49,7 +49,7 @@ export interface Proposal extends SpecChange {
   readonly pins?: PlannedPins | undefined;
 }
 
-/** A line for the user. Deployments act on those that say that a task would wait, so these carry their kind. */
+/** A line for the user. Deployments act on those that say that a task would wait or start without its data, so these carry their kind. */
 export type VolumeWarning = string | ForeseenWait;
 
 export function warningText(one: VolumeWarning): string {
@@ -173,10 +173,16 @@ function dataWarning(volume: TriedVolume, service: Service, read: StoreReader): 
   }
   if (pin.copies.length > 0) return undefined;
   const start = holder ? `the copy on node ${holder} is used` : "the service will start with a new, empty volume";
+  // A volume that is removed by name loses its pin at once, so nobody has asked for either of these.
+  const gone = (fact: string): ForeseenWait => ({
+    kind: "gone",
+    warning: `volume ${name} ${fact}; ${start}`,
+    volume: name,
+  });
   if (before?.hasData && nodeId !== before.nodeId)
-    return `volume ${name} was removed earlier, and no longer exists on node ${before.nodeName}; ${start}`;
+    return gone(`was removed earlier, and no longer exists on node ${before.nodeName}`);
   const prunedOn = before?.nodeId || holder ? undefined : prunedFrom(read, name);
-  if (prunedOn !== undefined) return `volume ${name} was deleted by a prune on node ${prunedOn}; ${start}`;
+  if (prunedOn !== undefined) return gone(`was deleted by a prune on node ${prunedOn}`);
   // Docker's nodes have a warning of their own.
   const silent = [...survey.silent].filter((id) => !isDockerNode(read.get("node", id)?.description));
   if (before?.nodeId || before?.serviceIds.includes(service.id) || silent.length === 0) return undefined;

@@ -18,6 +18,7 @@ import {
   volumeUses,
 } from "../../../../model/volumes/volume-use.js";
 import { containerOf, readWorkload } from "../../../../model/workload.js";
+import { failedPrecondition } from "../../../../rpc/status-error.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import { nodeNameOf } from "../../../calls/names.js";
 import { createdMs } from "../../../orchestrator/slot.js";
@@ -38,6 +39,7 @@ export interface OneOffMounts {
   readonly labels: Record<string, string>;
 }
 
+/** @throws StatusError (FAILED_PRECONDITION) if the task could not have the data of a volume */
 export function oneOffMounts(read: StoreReader, service: Service): OneOffMounts {
   const uses = volumeUses(slotUser(service.id, service.spec, 1));
   const started = startedTasks(read, service);
@@ -54,7 +56,7 @@ export function oneOffMounts(read: StoreReader, service: Service): OneOffMounts 
   }
   // Only a node that has run the service is known to have its directories.
   if (mounts.some(({ type, source }) => type === MountType.BIND || source.includes("{{"))) {
-    plan.nodeId ||= started[0]?.nodeId ?? "";
+    plan.nodeId ||= started.find(({ nodeId }) => isAvailable(read, nodeId))?.nodeId ?? "";
   }
   return plan;
 }
@@ -124,16 +126,17 @@ function planProjectRun(read: StoreReader, service: Service, sharesVolumes: bool
   }
   const isPinned = uses.some((use) => volumeBinding(use, service.spec) === "pinned");
   if (!isPinned && (uses.length > 0 || mounts.some(({ type }) => type === MountType.BIND)))
-    plan.nodeId = startedTasks(read, service)[0]?.nodeId ?? "";
+    plan.nodeId = startedTasks(read, service).find(({ nodeId }) => isAvailable(read, nodeId))?.nodeId ?? "";
   return plan;
 }
 
-/** Lists the service's tasks that have run on a node that is still available, the preferred one first. */
+/** Lists the service's tasks that have run, the preferred one first. */
 function startedTasks(read: StoreReader, service: Service): readonly Task[] {
+  const rank = ({ nodeId }: Task): number => Number(!isAvailable(read, nodeId));
   return read
     .find("task", "service", service.id)
-    .filter(({ status, nodeId }) => status?.runtimeStatus && isAvailable(read, nodeId))
-    .sort((a, b) => a.desiredState - b.desiredState || createdMs(b) - createdMs(a));
+    .filter(({ status, nodeId }) => status?.runtimeStatus && read.get("node", nodeId))
+    .sort((a, b) => rank(a) - rank(b) || a.desiredState - b.desiredState || createdMs(b) - createdMs(a));
 }
 
 function isAvailable(read: StoreReader, nodeId: string): boolean {
@@ -149,11 +152,14 @@ function holderOf(read: StoreReader, service: Service, use: VolumeUse, started: 
 }
 
 function addLocal(plan: OneOffMounts, mount: Mount, use: VolumeUse, nodeId: string | undefined, read: StoreReader) {
-  if (nodeId === undefined) return addEmpty(plan, mount, `no available node has data of ${describe(use)}`);
-  if (PINS.get(read, use.name)?.isFrozen) return addEmpty(plan, mount, `${describe(use)} is being copied or restored`);
-  const place = `${describe(use)} is on node ${nodeNameOf(read, nodeId)}`;
-  if (!isAvailable(read, nodeId)) return addEmpty(plan, mount, `${place}, which takes no tasks`);
-  if (plan.nodeId !== "" && plan.nodeId !== nodeId) return addEmpty(plan, mount, `${place}, apart from the others`);
+  if (nodeId === undefined) return addEmpty(plan, mount, `no node has data of ${describe(use)}`);
+  if (PINS.get(read, use.name)?.isFrozen)
+    throw failedPrecondition(`${describe(use)} is being copied or restored; try again when that has ended`);
+  const place = `${describe(use)} is on node ${nodeNameOf(read, nodeId, PINS.get(read, use.name)?.nodeName)}`;
+  if (!isAvailable(read, nodeId))
+    throw failedPrecondition(`${place}, which takes no tasks; to see why, run "tsctl node ls"`);
+  if (plan.nodeId !== "" && plan.nodeId !== nodeId)
+    throw failedPrecondition(`${place}, but the service's other volumes are on node ${nodeNameOf(read, plan.nodeId)}`);
   plan.nodeId = nodeId;
   plan.existing.push(use.name);
   addReadOnly(plan, named(mount, use), describe(use));
