@@ -6,14 +6,12 @@ import { mkdirSync, readFileSync, realpathSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import type { Cluster } from "../../scripts/fabric/cluster.js";
-import { dockerToolsEnvironment } from "../../scripts/fabric/docker-tools.js";
 import { makeImage } from "../../scripts/fabric/image.js";
 import { BUILD } from "../../scripts/fabric/programs.js";
 import { runFolder } from "../../src/daemon/state/run-folder.js";
 import { oneLine } from "../../src/model/text/message-parts.js";
 import { directoryVolumeName } from "../../src/model/volumes/volume-directories.js";
 import { running, STEADY_LEADER, withCluster } from "../cluster/with-cluster.js";
-import { DockerCliUser } from "../engine-api/docker-cli-user.js";
 
 const HOSTS = ["host1", "host2"];
 const IMAGE = "127.0.0.1:1/sqlite:1";
@@ -160,9 +158,14 @@ test.serial("a database that is taken over, or sent to a volume, is backed up wi
       writeFileSync(composeFile(folder), `name: shop${PROJECT.replace('.db"]', '.db", up:/up]')}volumes: { up: {} }`);
       execFileSync("sqlite3", [pathOf(`${folder}/app.db`), "PRAGMA journal_mode=WAL; CREATE TABLE rows (n)"]);
     }
-    const env = dockerToolsEnvironment(cluster.engines.of("host2").socket, pathOf("home"));
-    await new DockerCliUser(t, { ...env, COMPOSE_FILE: composeFile("server") }).docker("compose up -d");
+    const env = { DOCKER_HOST: `unix://${cluster.engines.of("host2").socket}`, COMPOSE_FILE: composeFile("server") };
+    const compose = (...words: string[]) =>
+      execFileSync(join(BUILD, "compose/docker-compose"), words, { env, encoding: "utf8", stdio: "pipe" });
+    compose("up", "-d");
+    await cluster.until("the database is open", () => /app\.db-shm/.test(compose("exec", "-T", "app", "ls", "/")));
+    compose("exec", "-T", "app", "sqlite3", "/app.db", "INSERT INTO rows VALUES (0)");
     await tsctl("up --take-over -f", composeFile("laptop"));
+    t.is(await sql("shop_app", `${ROWS}; DELETE FROM rows`), "0");
     await tsctl("up -p sent --copy-once app.db -f", composeFile("laptop"));
     t.is(running(cluster, "shop_app")[0]?.node, "host2");
     const sent = /sent_\S+db\S*/.exec(await tsctl("volume ls -q"))![0];
@@ -179,8 +182,7 @@ test.serial("a database that is taken over, or sent to a volume, is backed up wi
       t.is(await sql(service, ROWS), "1");
     }
     await sql("shop_app", "INSERT INTO rows VALUES (3)");
-    await tsctl("backup create shop_up");
-    await cluster.until("shop_app runs", () => running(cluster, "shop_app").length === 1);
+    t.notRegex(await tsctl("backup create shop_up"), /side file/);
     t.is(await sql("shop_app", ROWS), "1,3");
   });
 });

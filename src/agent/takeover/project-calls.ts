@@ -23,8 +23,15 @@ import { mountedFiles } from "./mounted-files.js";
 
 const DEFAULT_STOP_SECONDS = 10;
 
+/** Calls `stop`, and saves what the containers have outside of their mounts. */
+export type AroundStop = (containerIds: readonly string[], stop: () => Promise<void>) => Promise<void>;
+
 /** @param projects undefined on a node without an engine */
-export function projectAccess(projects: ComposeProjects | undefined, noHostAccess: boolean): readonly CallHandler[] {
+export function projectAccess(
+  projects: ComposeProjects | undefined,
+  noHostAccess: boolean,
+  aroundStop: AroundStop,
+): readonly CallHandler[] {
   if (!projects) return [];
   const { client } = projects;
   const handler = <Request, Response>(
@@ -47,7 +54,13 @@ export function projectAccess(projects: ComposeProjects | undefined, noHostAcces
       }
       return {};
     }),
-    handler(ComposeProjectsService.stop, (request) => projects.stop(request).then(() => ({}))),
+    handler(ComposeProjectsService.stop, async (request) => {
+      await aroundStop(
+        request.containers.map(({ id }) => id),
+        () => projects.stop(request),
+      );
+      return {};
+    }),
     handler(ComposeProjectsService.restore, (request) => projects.restore(request).then(() => ({}))),
   ];
 }

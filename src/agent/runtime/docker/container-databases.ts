@@ -5,6 +5,7 @@
 import { type BigIntStats, mkdirSync, readdirSync, realpathSync, rmSync } from "node:fs";
 import { lstat, readFile, realpath } from "node:fs/promises";
 import { dirname, join, relative } from "node:path";
+import { ContainerSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import { type Mount, Mount_Type as MountType } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { readIfExists, unlessMissing } from "../../../host/missing-file.js";
 import type { Log } from "../../../log/log.js";
@@ -37,6 +38,8 @@ export interface DatabaseOptions {
   readonly log: Log;
 }
 
+type MountUser = Pick<ContainerTask, "label" | "spec">;
+
 /** A writable single file. It may become a database at any time. */
 interface MountedFile {
   readonly target: string;
@@ -57,7 +60,9 @@ interface Run {
 }
 
 type Details = ContainerDetails & {
-  readonly Mounts?: readonly { readonly Source: string; readonly Destination: string }[] | null;
+  readonly Mounts?:
+    | readonly { readonly Source: string; readonly Destination: string; readonly Type: string; readonly RW: boolean }[]
+    | null;
 };
 
 /** The size of every database is a multiple of this, also if it is encrypted and has no header. */
@@ -81,26 +86,22 @@ export class ContainerDatabases {
   }
 
   /** Completes the container's databases, and records which files it gets. @throws TaskError, EngineError */
-  async beforeStart(id: string, task: ContainerTask): Promise<void> {
+  async beforeStart(id: string, task: MountUser): Promise<void> {
     const files = await this.#singleFiles(task);
     if (files.length === 0) return;
-    const { client, containers, root } = this.#options;
+    const { containers } = this.#options;
     await this.#turns.run(async () => {
       for (const other of new Set(files.flatMap(({ path }) => this.#usersOf(path)))) await this.#settle(other);
       const found: Details = await containers.inspect(id);
       if (found.State.Running) return;
       // A container that starts again still has the side files, and its database may be another one by now.
-      for (const { target, stats } of this.#read(id)?.state === "applied" ? files : []) {
-        const { uid, gid } = await root();
-        const owner = { uid: Math.max(0, Number(stats.uid) - uid), gid: Math.max(0, Number(stats.gid) - gid) };
-        await emptySideFiles(client, id, target, { ...owner, mode: Number(stats.mode) });
-      }
+      if (this.#read(id)?.state === "applied") await this.#empty(id, files);
       await this.#begin(found, task, files, found.State.StartedAt);
     });
   }
 
-  /** COMPAT(0.7.0): Records the files of a running container that was started without a record. @throws EngineError */
-  async adopt(id: string, task: ContainerTask): Promise<void> {
+  /** Records the files of a running container that was started without a record. @throws EngineError */
+  async adopt(id: string, task: MountUser): Promise<void> {
     const files = this.#read(id) ? [] : await this.#singleFiles(task);
     if (files.length === 0) return;
     await this.#turns.run(async () => {
@@ -128,6 +129,31 @@ export class ContainerDatabases {
       await this.settle(id);
     }
     rmSync(this.#recordPath(id), { force: true });
+  }
+
+  /** Completes the databases of Compose's containers, which a takeover stops. @throws TaskError, EngineError */
+  async afterStopping(ids: readonly string[], stop: () => Promise<void>): Promise<void> {
+    const users = new Map<string, MountUser>();
+    for (const id of ids) {
+      const found: Details | undefined = await this.#options.containers.inspect(id).catch(ignoreGone);
+      const mounts = (found?.Mounts ?? [])
+        .filter(({ Type }) => Type === "bind")
+        .map(({ Source, Destination, RW }) => ({
+          type: MountType.BIND,
+          source: Source,
+          target: Destination,
+          readonly: !RW,
+        }));
+      users.set(id, { label: `container ${found?.Name.slice(1)}`, spec: ContainerSpec.fromPartial({ mounts }) });
+      await this.adopt(id, users.get(id)!);
+    }
+    await stop();
+    for (const [id, user] of users) {
+      await this.settle(id);
+      // Compose may start the container again, when tasks have long since changed the database.
+      if (this.#read(id)?.state === "applied") await this.#empty(id, await this.#singleFiles(user));
+      rmSync(this.#recordPath(id), { force: true });
+    }
   }
 
   /** Logs a failure after which the work is tried again. */
@@ -172,7 +198,17 @@ export class ContainerDatabases {
     }
   }
 
-  async #begin(found: Details, task: ContainerTask, own: readonly SingleFile[], earlierStart: string): Promise<void> {
+  async #empty(id: string, files: readonly SingleFile[]): Promise<void> {
+    const { uid, gid } = await this.#options.root();
+    // Side files in a mount are gone by now, or belong to another container.
+    const own = this.#read(id)?.files.filter(({ beside }) => !beside) ?? [];
+    for (const { target, stats } of files.filter((file) => own.some((one) => one.target === file.target))) {
+      const owner = { uid: Math.max(0, Number(stats.uid) - uid), gid: Math.max(0, Number(stats.gid) - gid) };
+      await emptySideFiles(this.#options.client, id, target, { ...owner, mode: Number(stats.mode) });
+    }
+  }
+
+  async #begin(found: Details, task: MountUser, own: readonly SingleFile[], earlierStart: string): Promise<void> {
     const files: MountedFile[] = [];
     for (const { target, path, stats } of own) {
       const outer = (found.Mounts ?? [])
@@ -187,7 +223,7 @@ export class ContainerDatabases {
   }
 
   /** Leaves out a file whose side files have mounts of their own. */
-  async #singleFiles({ spec }: ContainerTask): Promise<readonly SingleFile[]> {
+  async #singleFiles({ spec }: MountUser): Promise<readonly SingleFile[]> {
     const files: SingleFile[] = [];
     for (const mount of spec.mounts.filter(({ readonly }) => !readonly)) {
       const target = cleanPath(mount.target);

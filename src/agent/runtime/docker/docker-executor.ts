@@ -221,6 +221,10 @@ export class DockerExecutor implements Executor {
     return this.#deps.containers;
   }
 
+  get databases(): ContainerDatabases {
+    return this.#deps.databases;
+  }
+
   /** The engine's description; undefined while it does not answer. */
   get engineInfo(): EngineInfo | undefined {
     return this.#watch.state.kind === "available" ? this.#watch.state.info : undefined;

@@ -18,7 +18,9 @@ export function volumes({ options: { nodeId, settings, log }, parts }: PartConte
     handlers: [
       ...fileCalls(offers, settings.stateDir),
       ...volumeAccess(offers, noHostAccess, () => parts.ports.hostListeners),
-      ...projectAccess(offers.projects, noHostAccess),
+      ...projectAccess(offers.projects, noHostAccess, (ids, stop) =>
+        parts.containers!.databases.afterStopping(ids, stop),
+      ),
     ],
     start() {
       void offers.kept?.sweepUntil(stopped.signal, log);
