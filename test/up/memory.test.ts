@@ -67,13 +67,16 @@ const GONE =
   /copy of \.\/data is missing, because no reachable node has volume shop_dir--data; .* --allow-empty-volumes/;
 
 for (const stack of ["shop", "s".repeat(55)]) {
-  test(`after down, the folder of a project with ${stack.length} letters is not dangling`, async (t) => {
+  test(`after down, no volume of a project with ${stack.length} letters is dangling`, async (t) => {
     const { up, down, run, use, disk } = await start(t, { volumes: ["./data:/data", "data:/named"] }, stack);
     await up("");
     await use(`${stack}_dir--data`);
     await use(`${stack}_data`);
     await down();
     disk.add("other_dir--data");
+    t.is(await run("volume ls -q -f dangling=true"), "other_dir--data\n");
+    // Only the releases have kept the named volume.
+    await run(`stack rm ${stack}`);
     t.is(await run("volume ls -q -f dangling=true"), `other_dir--data\n${stack}_data\n`);
     t.regex(await up("--strict"), /volume \w+_dir--data on node host1\n/);
   });

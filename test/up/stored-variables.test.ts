@@ -262,5 +262,8 @@ secrets: { key: { file: key.txt }, empty: { file: empty.txt }, unused: { file: u
   t.deepEqual([shop.container("shop_web").image, shop.secretOf("shop_web")], ["web:2", "new"]);
   t.regex(await shop.up("-p staging", 2), /cannot read key\.txt/);
   await shop.run(`down ${shop.file}`);
+  await shop.up();
+  t.is(shop.secretOf("shop_web"), "new");
+  await shop.run("stack rm shop");
   t.regex(await shop.up("", 2), /cannot read key\.txt/);
 });
