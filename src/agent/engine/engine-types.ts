@@ -102,6 +102,7 @@ export interface ContainerDetails {
         readonly Type?: string;
         readonly Name?: string;
         readonly Source: string;
+        readonly RW?: boolean;
         readonly Destination: string;
       }[]
     | null;

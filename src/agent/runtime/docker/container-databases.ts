@@ -59,12 +59,6 @@ interface Run {
   readonly state: "open" | "applying" | "applied";
 }
 
-type Details = ContainerDetails & {
-  readonly Mounts?:
-    | readonly { readonly Source: string; readonly Destination: string; readonly Type: string; readonly RW: boolean }[]
-    | null;
-};
-
 /** The size of every database is a multiple of this, also if it is encrypted and has no header. */
 const MIN_PAGE_BYTES = 512n;
 const KILL_TIMEOUT_MS = 30_000;
@@ -92,7 +86,7 @@ export class ContainerDatabases {
     const { containers } = this.#options;
     await this.#turns.run(async () => {
       for (const other of new Set(files.flatMap(({ path }) => this.#usersOf(path)))) await this.#settle(other);
-      const found: Details = await containers.inspect(id);
+      const found = await containers.inspect(id);
       if (found.State.Running) return;
       // A container that starts again still has the side files, and its database may be another one by now.
       if (this.#read(id)?.state === "applied") await this.#empty(id, files);
@@ -105,7 +99,7 @@ export class ContainerDatabases {
     const files = this.#read(id) ? [] : await this.#singleFiles(task);
     if (files.length === 0) return;
     await this.#turns.run(async () => {
-      const found: Details | undefined = await this.#options.containers.inspect(id).catch(ignoreGone);
+      const found = await this.#options.containers.inspect(id).catch(ignoreGone);
       if (!found?.State.Running || this.#read(id)) return;
       const startedMs = Date.parse(found.State.StartedAt);
       const own = files.filter(({ stats }) => Number(stats.birthtimeMs) <= startedMs);
@@ -135,7 +129,7 @@ export class ContainerDatabases {
   async afterStopping(ids: readonly string[], stop: () => Promise<void>): Promise<void> {
     const users = new Map<string, MountUser>();
     for (const id of ids) {
-      const found: Details | undefined = await this.#options.containers.inspect(id).catch(ignoreGone);
+      const found = await this.#options.containers.inspect(id).catch(ignoreGone);
       const mounts = (found?.Mounts ?? [])
         .filter(({ Type }) => Type === "bind")
         .map(({ Source, Destination, RW }) => ({
@@ -162,7 +156,7 @@ export class ContainerDatabases {
   async #settle(id: string): Promise<void> {
     const run = this.#read(id);
     if (!run || run.state === "applied") return;
-    const found: Details | undefined = await this.#options.containers.inspect(id).catch(ignoreGone);
+    const found = await this.#options.containers.inspect(id).catch(ignoreGone);
     if (!found) return rmSync(this.#recordPath(id), { force: true });
     if (found.State.Running || found.State.StartedAt === run.earlierStart) return;
     const endedMs = (run.state === "open" && Math.max(0, Date.parse(found.State.FinishedAt))) || undefined;
@@ -208,7 +202,12 @@ export class ContainerDatabases {
     }
   }
 
-  async #begin(found: Details, task: MountUser, own: readonly SingleFile[], earlierStart: string): Promise<void> {
+  async #begin(
+    found: ContainerDetails,
+    task: MountUser,
+    own: readonly SingleFile[],
+    earlierStart: string,
+  ): Promise<void> {
     const files: MountedFile[] = [];
     for (const { target, path, stats } of own) {
       const outer = (found.Mounts ?? [])
