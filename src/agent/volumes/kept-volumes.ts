@@ -12,7 +12,7 @@ import { pause, within } from "../../async/timeout.js";
 import { unlessMissing } from "../../host/missing-file.js";
 import type { Log } from "../../log/log.js";
 import { taskIdOfContainer } from "../../model/labels/container-task.js";
-import { NODE_LABEL, TASK_NAME_LABEL } from "../../model/labels/spec-labels.js";
+import { NODE_LABEL, TASK_LABEL, TASK_NAME_LABEL } from "../../model/labels/spec-labels.js";
 import { isOneOff } from "../../model/labels/task-label.js";
 import { isMapping, jsonOf } from "../../model/text/decode.js";
 import { isDisposable, largestAndLast } from "../../model/volumes/image-volumes.js";
