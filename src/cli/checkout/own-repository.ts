@@ -1,19 +1,23 @@
 /** Keeps a command that stops or removes a project from taking another project of the same name for its own. */
-import type { Connection } from "../../operations/connection.js";
-import { unlessFailed } from "../../operations/failure.js";
-import { readStackRecord } from "../../operations/stack-record.js";
+import { type Connection, hasStatus } from "../../operations/connection.js";
+import { Status } from "../../operations/rpc-status.js";
+import { DamagedRecordError, readStackRecord } from "../../operations/stack-record.js";
 import { historyDifferences } from "../../stacks/checkout/compare.js";
 import type { CheckoutRequest } from "../../stacks/checkout/former-files.js";
 import { readGitState } from "../../stacks/checkout/git-history.js";
 import { CommandError } from "../failure.js";
 
-/** @param project one whose name comes from its files or its folder, and not from a flag @throws CommandError */
+/** @param project one whose name comes from its files or its folder, and not from a flag @throws ClientError */
 export async function refuseOtherRepository(
   connection: Connection,
   { name, projectDirectory, env }: Pick<CheckoutRequest, "name" | "projectDirectory" | "env">,
 ): Promise<void> {
-  // A project whose record cannot be read can still be removed.
-  const deployed = (await unlessFailed(readStackRecord(connection, name)))?.record.checkout?.history;
+  const stored = await readStackRecord(connection, name).catch((error: unknown) => {
+    // A project can still be removed if its record is damaged, or hidden from this certificate.
+    if (error instanceof DamagedRecordError || hasStatus(error, Status.PERMISSION_DENIED)) return undefined;
+    throw error;
+  });
+  const deployed = stored?.record.checkout?.history;
   const differences = deployed ? historyDifferences(readGitState(projectDirectory, env, deployed), deployed) : [];
   if (differences.some(({ kind }) => kind === "other-repository"))
     throw new CommandError(

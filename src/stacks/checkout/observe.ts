@@ -2,9 +2,8 @@
 import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { DeployedCheckout } from "../../api/generated/tswarm/v1/checkout.js";
-import { ReleasesService } from "../../api/generated/tswarm/v1/releases.js";
 import type { Connection } from "../../operations/connection.js";
-import { unlessFailed } from "../../operations/failure.js";
+import { releasesIfAny } from "../../operations/history/releases.js";
 import { type LiveObjects, nameOf, stackOf } from "../../rollout/plan/live-stack.js";
 import type { Stack } from "../../rollout/stack.js";
 import type { VariableUses } from "../deploy/variable-uses.js";
@@ -45,7 +44,7 @@ export async function observeDeployed(
   live: Pick<LiveObjects, "services">,
 ): Promise<Deployed> {
   const services = meaning ? live.services.filter((one) => stackOf(one) === name) : [];
-  const listed = recorded?.history && (await unlessFailed(connection.call(ReleasesService.list, { stack: name })));
+  const listed = recorded?.history && (await releasesIfAny(connection, name));
   return {
     checkout: recorded && { ...recorded, history: runningHistory(recorded.history, listed?.releases ?? []) },
     variables: meaning || recorded?.files.length ? knownVariables(recorded, services) : undefined,
