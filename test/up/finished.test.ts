@@ -88,3 +88,21 @@ test("up warns of a service with a port that has exited, and starts it again", a
   await up(file);
   t.deepEqual(migrations(), ["migrate:1", "migrate:1"]);
 });
+
+test('adding restart: "no" runs no finished seed or job again, and a job that fails under it is not retried', async (t) => {
+  const { up, migrations, agent, cluster, untilBegun, living } = await startProject(t);
+  const job = { deploy: { mode: "replicated-job" } };
+  await up({ seed: seed("1"), job: seed("2", job) });
+  const file = (version: string) => ({
+    seed: seed("1", { restart: "no" }),
+    job: seed(version, { ...job, restart: "no" }),
+  });
+  await up(file("2"));
+  t.deepEqual(migrations().sort(), ["migrate:1", "migrate:2"]);
+  const failing = up(file("slow"), "", 1);
+  await untilBegun("migrate:slow");
+  const { id, serviceId } = living().find(({ jobIteration }) => jobIteration)!;
+  await agent.report(id, TaskState.FAILED, "task: non-zero exit (1)");
+  await failing;
+  t.is(cluster.tasks(serviceId).length, 2);
+});

@@ -3,6 +3,7 @@ import test from "ava";
 import { RestartPolicy_RestartCondition as Restart } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { checkNetworkSpec } from "../../src/manager/control/validation/network-spec.js";
 import { checkSecretSpec } from "../../src/manager/control/validation/payload.js";
+import { NO_RESTART_LABEL } from "../../src/model/stacks/compose-meaning.js";
 import { expandPayload } from "../../src/model/template/payload-template.js";
 import { expandTask, SAMPLE_NODE, sampleTask } from "../../src/model/template/task-template.js";
 import { containerOf } from "../../src/model/workload.js";
@@ -74,6 +75,10 @@ test("without restart only a crash is repaired, and not that of a service whose 
   t.deepEqual(
     services.map(({ spec }) => Restart[spec.task!.restart!.condition]),
     ["ON_FAILURE", "ON_FAILURE", "NONE", "ON_FAILURE", "ANY"],
+  );
+  t.deepEqual(
+    services.flatMap(({ name, spec }) => (NO_RESTART_LABEL in spec.annotations!.labels ? name : [])),
+    ["b"],
   );
   t.deepEqual(warnings, []);
 });

@@ -3,14 +3,12 @@
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
-import { wouldRunAgain } from "../../model/stacks/runs-once.js";
-import { isSameTask } from "../../model/task-meaning.js";
 import type { Connection } from "../../operations/connection.js";
 import { unlessFailed } from "../../operations/failure.js";
 import { listReleases } from "../../operations/history/releases.js";
 import { findRevision, listRevisions, rollBackTo } from "../../operations/history/revisions.js";
 import { resumedText, resumes } from "../../operations/jobs/pause-label.js";
-import { listTasks, serviceName } from "../../operations/objects.js";
+import { serviceName } from "../../operations/objects.js";
 import { allowsEmptyVolumes } from "../empty-volumes-flag.js";
 import type { Invocation } from "../invocation.js";
 import { warnOfUpdate } from "../member-warnings.js";
@@ -67,21 +65,9 @@ export async function withRollbackWarnings(
   const holding = { ...invocation, terminal: { ...terminal, writeError: (text: string) => void held.push(text) } };
   if (spec) await warnOfVolumes(holding, connection, { current: service, spec, isRollback: true });
   if (spec) await warnOfUpdate(holding, connection, service, spec, "rollback");
-  if (spec) printWarnings(holding.terminal, await rerunWarnings(connection, service, spec));
   await rollBack();
   for (const text of held) terminal.writeError(text);
   if (spec && resumes(service.spec, spec)) printWarnings(terminal, [resumedText(serviceName(service))]);
-}
-
-/** Unlike the rollback of a stack, that of a service is always carried out, also for an earlier migration. */
-async function rerunWarnings(connection: Connection, service: Service, spec: ServiceSpec): Promise<readonly string[]> {
-  if (isSameTask(service.spec?.task, spec.task)) return [];
-  const tasks = (await unlessFailed(listTasks(connection, { serviceIds: [service.id] }))) ?? [];
-  const ofVersion = tasks.filter((task) => isSameTask(task.spec, spec.task));
-  if (!wouldRunAgain({ spec, specVersion: service.specVersion }, ofVersion)) return [];
-  return [
-    `the earlier version of service ${serviceName(service)} has already run to its end, and this rollback runs it again; if that version is a database migration, check your data`,
-  ];
 }
 
 /** Warns when the newest release of a service's stack has changed it together with others. */

@@ -9,6 +9,7 @@ import { dockerManagers } from "../docker-guards/docker-managers.js";
 import { checkFeatureChanges, checkUnderDocker } from "../docker-guards/feature-use.js";
 import { nextJobStatus } from "../orchestrator/new-task.js";
 import { redactService, withStoredCredentials } from "../task-rules/registry-credentials.js";
+import { refuseRepeatedWork } from "./completed-work.js";
 import { atVersion, findService } from "./context.js";
 import type { AdmissionStep, ControlFeature, ServiceWrite } from "./hooks.js";
 import { WITH_ROLLBACK, WRITTEN } from "./hooks.js";
@@ -39,6 +40,7 @@ const CORE_STEPS: readonly AdmissionStep[] = [
     check: (write, read) => checkFeatureChanges(read, changeOf(write), write.context.nodeId ?? ""),
   },
   { paths: WRITTEN, check: checkNewSettings },
+  { paths: ["rollback", "rollback-to", "docker-rollback"], check: refuseRepeatedWork },
   {
     paths: WITH_ROLLBACK,
     check({ path, spec, stored }, read) {

@@ -16,7 +16,8 @@ import type { ServiceSpec, TaskSpec } from "../../api/generated/docker/swarmkit/
 import type { Version } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { ServiceWriteResponse } from "../../api/generated/tswarm/v1/service_images.js";
 import { asWritten } from "../../model/images/service-images.js";
-import { DEFAULT_RESTART, DEFAULT_STOP_GRACE, DEFAULT_UPDATE } from "../../model/policy-defaults.js";
+import { DEFAULT_STOP_GRACE, DEFAULT_UPDATE } from "../../model/policy-defaults.js";
+import { restartPolicyOf } from "../../model/schedules/labels.js";
 import { EMPTY_VOLUMES_MARK } from "../../model/stacks/releases.js";
 import { previousVersion } from "../../model/updates/last-converged.js";
 import { containerOf, runtimeName } from "../../model/workload.js";
@@ -164,7 +165,7 @@ function listServiceStatuses(
 function withDefaults(spec: ServiceSpec): ServiceSpec {
   return {
     ...spec,
-    task: spec.task && { ...spec.task, restart: spec.task.restart ?? DEFAULT_RESTART, runtime: runtimeOf(spec.task) },
+    task: spec.task && { ...spec.task, restart: restartPolicyOf(spec), runtime: runtimeOf(spec.task) },
     // Jobs have neither of these settings: with them, a client could not send the specification back unchanged.
     ...(isJob({ spec } as Service)
       ? {}

@@ -2,7 +2,7 @@
 
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { hasFinished } from "../../model/stacks/runs-once.js";
+import { hasCompletedForGood } from "../../model/stacks/runs-once.js";
 import { keepsVolumes } from "../../model/volumes/replica-volumes.js";
 import { containerHolder } from "../task-rules/own-container.js";
 import { isOver, isWanted, stateOf } from "../task-rules/task-life.js";
@@ -42,7 +42,7 @@ function surplusHistory(slot: Slot, historyLimit: number, update: string | undef
   // Its container is all that holds the anonymous volumes until the next task has started.
   const donor = keepsVolumes(newest) ? lastStartedTask(slot.tasks) : volumeDonor(slot.tasks);
   // It keeps a rollback from running its version again, however often the next one fails.
-  const finished = slot.tasks.findLast((task) => task !== newest && hasFinished(task));
+  const finished = slot.tasks.findLast((task) => task !== newest && hasCompletedForGood(task));
   return slot.tasks
     .slice(0, slot.tasks.length - Math.max(limit, least))
     .filter((task) => isOver(task) && isPast(task) && task.desiredState !== TaskState.REMOVE && !counted.has(task))

@@ -31,7 +31,15 @@ import {
 } from "./handover.js";
 import { isUp, nodeCondition, silentPortCount } from "./node-condition.js";
 import { awaitPreStop, requestPreStop } from "./pre-stop-gate.js";
-import { mayRestart, startDueMs, startWhenDue, wasInterrupted, whyNoAttempts, whyNoRestart } from "./restart.js";
+import {
+  mayRestart,
+  RESTART_NO,
+  startDueMs,
+  startWhenDue,
+  wasInterrupted,
+  whyNoAttempts,
+  whyNoRestart,
+} from "./restart.js";
 import { type ClusterContext, createdMs, isExclusive, isSerial, newestTask, type Slot, wantedTasks } from "./slot.js";
 import { excusedIn, failedIn, isMadeBy, madeBy } from "./task-marks.js";
 import type { UpdateSettings } from "./update-settings.js";
@@ -147,7 +155,7 @@ function advanceSuccessor(slot: Slot, old: Task, next: Task, rules: SlotRules, c
 /** Handles a slot without a task that is meant to run: the task was taken away, or the restart policy has given the slot up. */
 function revive(slot: Slot, rules: SlotRules, context: ClusterContext): Outcome {
   const newest = newestTask(slot);
-  if (!newest || newest.desiredState >= TaskState.REMOVE || !mayRestart(slot, newest)) return NOTHING;
+  if (!newest || newest.desiredState >= TaskState.REMOVE || !mayRestart(slot, newest, rules.service)) return NOTHING;
   return oneStep([replacementOf(slot, newest, TaskState.READY, rules, context)]);
 }
 
@@ -218,7 +226,7 @@ function replaceEnded(slot: Slot, current: Task, rules: SlotRules, context: Clus
   const end = update === undefined ? undefined : rules.meaningOfEnd(slot, current);
   const mark = end && (end === "failed" ? failedIn : excusedIn)(update!);
   const stopped = desire(current.id, TaskState.SHUTDOWN, mark);
-  const reason = whyNoRestart(slot, current);
+  const reason = whyNoRestart(slot, current, rules.service);
   if (reason === undefined) {
     const inherited = wasInterrupted(current) ? replacementLabels(current, rules) : undefined;
     const isSameVersion = rules.isClean(current) || keepsVersion(current, rules, context);
@@ -231,7 +239,7 @@ function replaceEnded(slot: Slot, current: Task, rules: SlotRules, context: Clus
   const isUsedUp = reason === whyNoAttempts(slot, current);
   if (stateOf(current) === TaskState.COMPLETE && !isUsedUp) return oneStep([stopped]);
   // The message is lost when the node reports the task's status again; the label stays.
-  const marks = isUsedUp ? { ...mark, [NOT_RESTARTED_LABEL]: reason } : mark;
+  const marks = isUsedUp || reason === RESTART_NO ? { ...mark, [NOT_RESTARTED_LABEL]: reason } : mark;
   return oneStep([desire(current.id, TaskState.SHUTDOWN, marks, { kind: "not-restarted", reason })]);
 }
 

@@ -3,7 +3,7 @@
  * restarts of a slot is the number of tasks of the same version that it has had.
  */
 
-import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import {
   NodeStatus_State as NodeState,
@@ -15,8 +15,9 @@ import { PRE_START_OF_LABEL } from "../../model/hooks/pre-start.js";
 import { drainAllowanceMs } from "../../model/network/service-traffic.js";
 import { DEFAULT_RESTART } from "../../model/policy-defaults.js";
 import { ownerTaskId } from "../../model/sidecars.js";
+import { NO_RESTART_LABEL } from "../../model/stacks/compose-meaning.js";
 import { shareHostname } from "../../model/stacks/kept-hostname.js";
-import { endedFromOutside } from "../../model/status/task-facts.js";
+import { endedFromOutside, taskFailure } from "../../model/status/task-facts.js";
 import { type TaskStep, writeReport } from "../../model/status/task-report.js";
 import { stopGraceMs } from "../../model/task-limits.js";
 import { hasEndedByItself } from "../../model/task-states.js";
@@ -52,6 +53,9 @@ export function restartRules(spec: TaskSpec | undefined): RestartRules {
   };
 }
 
+/** Why a task is not restarted that has exited under Compose's `restart: "no"`. */
+export const RESTART_NO = 'its Compose file has restart: "no"';
+
 /** How long a replacement waits for its predecessor to stop, as in SwarmKit's restart supervisor. */
 const OLD_TASK_TIMEOUT_MS = 60_000;
 /** When a task has a longer drain timeout and grace period, its node gets this much time on top to report that the task has stopped. */
@@ -61,8 +65,11 @@ const MIN_OUTSIDE_DELAY_MS = 1000;
 /** Shorter waits are not explained in the status message, because they would be over before anybody read it. */
 const MIN_EXPLAINED_MS = 1000;
 
-/** Why a task that ended or lost its node gets no replacement, in words that are shown to people; undefined when it gets one. */
-export function whyNoRestart(slot: Slot, task: Task): string | undefined {
+/**
+ * Why a task that ended or lost its node gets no replacement, in words that are shown to people; undefined when it gets one.
+ * @param service its labels count instead of those that the task was created with
+ */
+export function whyNoRestart(slot: Slot, task: Task, service?: Service): string | undefined {
   if (endedWithOwner(task)) return undefined;
   const { condition } = restartRules(task.spec);
   // Replacing a task that never started is not a restart. As in Docker, a rejected one counts as started, unless it is a pre-start step.
@@ -73,7 +80,18 @@ export function whyNoRestart(slot: Slot, task: Task): string | undefined {
   // A task of a job that has completed is never restarted.
   if (isDone && task.jobIteration !== undefined) return "the job is done";
   if (isDone && condition === RestartCondition.ON_FAILURE) return "it completed, and restarts only on failure";
+  if (isLeftFailed(task, service)) return RESTART_NO;
   return whyNoAttempts(slot, task);
+}
+
+/** Whether the task's program has exited with an error under Compose's `restart: "no"`, and nobody has set the condition any since. */
+function isLeftFailed(task: Task, service: Service | undefined): boolean {
+  const annotations = service ? service.spec?.annotations : task.serviceAnnotations;
+  if (annotations?.labels[NO_RESTART_LABEL] === undefined) return false;
+  if (task.spec?.restart?.condition === RestartCondition.ANY || !endedByItself(task)) return false;
+  const { kind, reason } = taskFailure(task) ?? {};
+  // The node has stopped such a task.
+  return kind === "exit" && reason !== "unhealthy" && reason !== "rival-container";
 }
 
 /** Says that the slot has no restart attempts left for a task that has ended; undefined when it has some, or needs none. */
@@ -89,8 +107,8 @@ export function whyNoAttempts(slot: Slot, task: Task): string | undefined {
     : `its ${maxAttempts} restart attempts${within} are used up`;
 }
 
-export function mayRestart(slot: Slot, task: Task): boolean {
-  return whyNoRestart(slot, task) === undefined;
+export function mayRestart(slot: Slot, task: Task, service?: Service): boolean {
+  return whyNoRestart(slot, task, service) === undefined;
 }
 
 /** Counts the slot's restarts of this task's version within the window that ends when the task ended; a window of 0 is unlimited. */

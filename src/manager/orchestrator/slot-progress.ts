@@ -221,7 +221,10 @@ export function meaningOfEnd(slot: Slot, task: Task, rules: ProgressRules): Retu
   if (!(isMadeBy(task, lastUpdate) || isRetry) || wasInterrupted(task) || hasFinished(task)) return undefined;
   const upMs = upSinceMs(slot, task);
   const isEarly = upMs === undefined || changedMs(task) - upMs <= settings.monitorMs;
-  return judgeEnd({ task, isEarly, isRestarted: mayRestart(slot, task) }, rules.crashTolerance?.() ?? "configured");
+  return judgeEnd(
+    { task, isEarly, isRestarted: mayRestart(slot, task, rules.service) },
+    rules.crashTolerance?.() ?? "configured",
+  );
 }
 
 function settled(facts: Partial<SlotProgress>, { nowMs }: ClusterContext): SlotProgress {

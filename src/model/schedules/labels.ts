@@ -1,7 +1,12 @@
 /** The labels of scheduled jobs. This module parses no expression, so clients can import it without the cron parser. */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import {
+  RestartPolicy_RestartCondition as RestartCondition,
+  type RestartPolicy,
+} from "../../api/generated/docker/swarmkit/v1/types.js";
 import { durationOf } from "../../api/time.js";
+import { DEFAULT_RESTART } from "../policy-defaults.js";
 import { isJob } from "../service-spec.js";
 import { readUpdate } from "../status/update-report.js";
 import { formatDuration } from "../text/duration.js";
@@ -21,7 +26,9 @@ export type Overlap = (typeof OVERLAPS)[number];
 export const DEFAULT_OVERLAP: Overlap = "skip";
 export const DEFAULT_MAX_RUNS = 10;
 export const DEFAULT_KEEP = 5;
-/** How often a run's failed task is restarted when the restart policy sets no limit. */
+/** The restart policy of a run whose job has none. A task that has begun is not replaced, so that the job runs at most once for each time. */
+export const DEFAULT_RUN_RESTART: RestartPolicy = { ...DEFAULT_RESTART, condition: RestartCondition.NONE };
+/** How often a run's failed task is restarted when the job's restart policy sets no limit. */
 export const DEFAULT_RUN_RESTARTS = 3;
 
 /** Says what has happened to a run that took too long. */
@@ -36,6 +43,11 @@ export function isScheduleLabel(name: string): boolean {
 /** Whether a specification is that of a job with the label of a schedule. */
 export function hasSchedule(spec: ServiceSpec | undefined): boolean {
   return isJob(spec) && spec?.annotations?.labels[SCHEDULE_LABEL] !== undefined;
+}
+
+/** Returns the restart policy that applies to a service's tasks. */
+export function restartPolicyOf(spec: ServiceSpec): RestartPolicy {
+  return spec.task?.restart ?? (hasSchedule(spec) ? DEFAULT_RUN_RESTART : DEFAULT_RESTART);
 }
 
 /** Whether a service has a schedule that the cluster has taken on, by its own labels or by swarm-cronjob's. */

@@ -14,6 +14,11 @@ export const OVERRIDES_LABEL = "tswarm.stack.overrides";
  * which built its image whatever its pull_policy said.
  */
 export const DEFAULTS_LABEL = "tswarm.stack.defaults";
+/**
+ * Stands for `restart: "no"`: a task that fails by itself is not restarted. The restart condition none would also leave
+ * the service down after a drain, a backup or a reboot.
+ */
+export const NO_RESTART_LABEL = "tswarm.stack.no-restart";
 /** The record of a project of 0.7.0 may have it. It has no effect. */
 export const RECORDED_DEFAULTS_LABEL = "com.tswarm.project-defaults";
 

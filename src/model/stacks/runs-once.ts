@@ -38,8 +38,24 @@ export function wouldRunAgain(
   tasks: readonly Task[],
 ): boolean {
   // A version that replaces no task has those of the one before.
-  const own = tasks.filter((task) => (task.specVersion?.index ?? 0) <= (specVersion?.index ?? 0));
-  return !hasClients(spec!) && !hasSchedule(spec!) && hasRunToEnd(spec!, own);
+  const upTo = (index: number) => tasks.filter((task) => versionOf(task) <= index);
+  const own = upTo(specVersion?.index ?? 0);
+  // If the history has lost the version's tasks, the oldest version that is left shows what kind of service this is.
+  const [oldest = 0, next] = [...new Set(tasks.map(versionOf))].sort((a, b) => a - b);
+  const known = own.length === 0 && next !== undefined ? upTo(oldest) : own;
+  return !hasClients(spec!) && !hasSchedule(spec!) && hasRunToEnd(spec!, known);
+}
+
+function versionOf({ specVersion }: Task): number {
+  return specVersion?.index ?? 0;
+}
+
+/** Whether a task has completed, and is not restarted for that. */
+export function hasCompletedForGood(task: Task): boolean {
+  return (
+    isComplete(task) &&
+    (task.jobIteration !== undefined || (task.spec?.restart?.condition ?? Restart.ANY) !== Restart.ANY)
+  );
 }
 
 /**

@@ -1,10 +1,11 @@
 /**
- * The rules of every return to an earlier version of a stack's service: the undo of a failed deployment, by the leader
- * or by tsctl, and the rollback to a release. The module is pure.
+ * The rules of every return to an earlier version of a service: the undo of a failed deployment, by the leader
+ * or by tsctl, the rollback to a release, and that of one service. The module is pure.
  */
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { runsToCompletion, wouldRunAgain } from "../stacks/runs-once.js";
-import { isSameTask } from "../task-meaning.js";
+import { isSameEndpoint, isSameTask } from "../task-meaning.js";
 import { lastConverged, previousVersion, type ServiceVersion } from "./last-converged.js";
 
 /**
@@ -30,5 +31,15 @@ export function rerunsSchemaMigration(
   isAwaited: boolean,
 ): boolean {
   if (runsToCompletion(target.spec!, isAwaited)) return true;
-  return !(present && isSameTask(present.spec?.task, target.spec!.task)) && wouldRunAgain(target, tasks);
+  return !(present && keepsTasks(present.spec!, target.spec!)) && wouldRunAgain(target, tasks);
+}
+
+/** Whether a service needs no new task for another specification. */
+function keepsTasks(present: ServiceSpec, target: ServiceSpec): boolean {
+  const replicasOf = ({ mode }: ServiceSpec): number => (mode?.$case === "replicated" ? mode.value.replicas : 0);
+  return (
+    isSameTask(present.task, target.task) &&
+    isSameEndpoint(present.endpoint, target.endpoint) &&
+    replicasOf(target) <= replicasOf(present)
+  );
 }

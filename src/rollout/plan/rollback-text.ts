@@ -72,7 +72,7 @@ function stepLines(step: RollbackStep, linesOf: typeof changeLines): readonly st
     case Action.UPDATE:
       return [`update service ${name}`, ...new Set([...changes, ...variableChanges(step)].flatMap(linesOf))];
     case Action.CREATE:
-      return [`create service ${name}${stepsOf(spec).length > 0 ? ": its pre-start steps run" : ""}`];
+      return [`create service ${name}${stepsOf(spec).length > 0 ? ": its pre-start steps do not run again" : ""}`];
     case Action.REMOVE:
       return [`remove service ${name}: it is not in that release`];
     case Action.SKIP:

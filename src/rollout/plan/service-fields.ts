@@ -21,8 +21,14 @@ import { ProcessSpec as ProcessJson } from "../../api/generated-json/tswarm/v1/p
 import { mountBackupLabels } from "../../model/backups/labels.js";
 import { DEFAULT_RESTART, DEFAULT_UPDATE } from "../../model/policy-defaults.js";
 import { portRanges, publishedText, targetText } from "../../model/ports/port-ranges.js";
+import { restartPolicyOf } from "../../model/schedules/labels.js";
 import { isJob } from "../../model/service-spec.js";
-import { DEFAULTS_LABEL, OVERRIDES_LABEL, VARIABLES_LABEL } from "../../model/stacks/compose-meaning.js";
+import {
+  DEFAULTS_LABEL,
+  NO_RESTART_LABEL,
+  OVERRIDES_LABEL,
+  VARIABLES_LABEL,
+} from "../../model/stacks/compose-meaning.js";
 import { meaningOf } from "../../model/task-meaning.js";
 import { JOINED_LABEL } from "../../model/volumes/joined-volumes.js";
 import { readWorkload } from "../../model/workload.js";
@@ -74,15 +80,19 @@ export function differingFields(one: SpecFields, other: SpecFields): readonly st
 type Reader = (spec: ServiceSpec, naming: ObjectNaming) => Iterable<readonly [string, string]>;
 
 const READERS: Readonly<Record<SpecPart, Reader>> = {
-  labels: ({ annotations }) =>
-    named("label", annotations?.labels ?? {}).filter(([field]) =>
-      [VARIABLES_LABEL, OVERRIDES_LABEL, DEFAULTS_LABEL, JOINED_LABEL].every((name) => field !== `label ${name}`),
-    ),
+  labels: (spec) => {
+    // Every change runs a job again, so a job gets the label for restarts only together with another change.
+    const ofJob = isJob(spec) ? [NO_RESTART_LABEL] : [];
+    const silent = [VARIABLES_LABEL, OVERRIDES_LABEL, DEFAULTS_LABEL, JOINED_LABEL, ...ofJob];
+    return named("label", spec.annotations?.labels ?? {}).filter(([field]) =>
+      silent.every((name) => field !== `label ${name}`),
+    );
+  },
   runtime: ({ task }, naming) => runtimeFields(task, naming),
   resources: ({ task }) => lines("resources", task?.resources && ResourcesJson.toJSON(task.resources)),
-  restart: ({ task }) => {
-    const delay = task?.restart?.delay ?? DEFAULT_RESTART.delay;
-    const json = RestartJson.toJSON({ ...DEFAULT_RESTART, ...task?.restart, delay }) as object;
+  restart: (spec) => {
+    const restart = restartPolicyOf(spec);
+    const json = RestartJson.toJSON({ ...restart, delay: restart.delay ?? DEFAULT_RESTART.delay }) as object;
     return lines("restart", { condition: "NONE", ...json });
   },
   // The platforms belong to the image, and are found anew together with it.

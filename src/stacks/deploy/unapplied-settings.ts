@@ -11,6 +11,7 @@ import { isNodeConstraint } from "../../model/constraint.js";
 import { PRE_START_OF_LABEL } from "../../model/hooks/pre-start.js";
 import { SECRETS_FOLDER } from "../../model/process/process-rules.js";
 import { COMPOSE_LABELS } from "../../model/stacks/compose-labels.js";
+import { NO_RESTART_LABEL } from "../../model/stacks/compose-meaning.js";
 import { isProjectPart, projectMounts } from "../../model/stacks/project-files.js";
 import { isScaledToZero, isStoppedByUser } from "../../model/stacks/user-stop.js";
 import { isOfImage, namesAnonymous } from "../../model/volumes/image-volumes.js";
@@ -34,7 +35,11 @@ export interface RunningObjects {
 
 /** The images, and the fields that {@link fileFields} replaces. */
 const NOT_COMPARED = /^(?:image$|pre_start\[\d+\] image$|mount |secret |config )/;
-const LABELS_OF_UP = [`label ${PIN_LABEL}`, ...COMPOSE_LABELS.map((label) => `container label ${label}`)];
+const LABELS_OF_UP = [
+  `label ${PIN_LABEL}`,
+  `label ${NO_RESTART_LABEL}`,
+  ...COMPOSE_LABELS.map((label) => `container label ${label}`),
+];
 /** tswarm gives services labels of its own, but none for routes or allow lists. */
 const OWN_LABEL = /^(?:container )?label (?:com\.)?tswarm\.(?!http\.|allow-)/;
 /** The value of a field of which only the presence can be compared. */

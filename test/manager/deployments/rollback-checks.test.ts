@@ -97,11 +97,40 @@ test("an undo that has paused is a failure, and nothing says that it was rolled 
   t.notRegex([stderr, why, ...others.map(({ stdout }) => stdout)].join(), /was rolled back|shop_web rolled back/);
 });
 
-test("the rollback of a service warns if it runs an earlier migration again", async (t) => {
-  const { run, deploy } = await startShop(t);
-  for (const tag of ["1", "2"])
+const REPEATS = /cannot roll back service \w+\n.*would run its earlier version again/s;
+
+test("no rollback of a service runs an earlier migration again, however much history is left", async (t) => {
+  const { run, deploy, migrations, images } = await startShop(t);
+  await run("cluster update --task-history-limit 1");
+  for (const tag of ["1", "2", "3"])
     await run(deploy({ migrate: app(`migrate:${tag}`), web: app(`web:${tag}`, AFTER_MIGRATION) }));
-  const rollBack = async (name: string) => (await run(`service rollback --detach ${name}`)).stderr;
-  t.regex(await rollBack("shop_migrate"), /warning: the earlier version of service shop_migrate .* runs it again/);
-  t.notRegex(await rollBack("shop_web"), /runs it again/);
+  for (const line of ["rollback", "rollback --to 1", "update --rollback"])
+    t.regex((await run(`service ${line} --detach shop_migrate`, 1)).stderr, REPEATS);
+  await run("service rollback --verify 0s shop_web");
+  await run("service update --detach --label-add note=x shop_migrate");
+  await run("service rollback --detach shop_migrate");
+  t.deepEqual(images(), ["migrate:3", "web:2"]);
+  t.deepEqual(migrations(), ["migrate:1", "migrate:2", "migrate:3"]);
+});
+
+test("a job is rolled back only to a version that has never completed", async (t) => {
+  const { run, fates, migrations } = await startShop(t);
+  const flags = "--no-resolve-image --verify 0s";
+  fates.set("job:1", TaskState.FAILED);
+  await run(`service create ${flags} --name job --mode replicated-job --restart-condition none job:1`, 1);
+  await run(`service update ${flags} --image job:2 job`);
+  fates.clear();
+  await run("service rollback --verify 0s job");
+  for (const line of ["rollback", "rollback --to 2"])
+    t.regex((await run(`service ${line} --detach job`, 1)).stderr, REPEATS);
+  t.deepEqual(migrations(), ["job:1", "job:2", "job:1"]);
+});
+
+test("a service that a rollback creates again does not repeat its pre-start steps", async (t) => {
+  const { run, deploy, migrations, living } = await startShop(t);
+  await run(deploy({ web: app("web:1", { pre_start: [{ image: "migrate:1" }] }) }));
+  await run(deploy({ api: app("api:1") }, "--prune"));
+  t.regex((await run(ROLLBACK)).stdout, /create service shop_web: its pre-start steps do not run again/);
+  t.true(living().some(({ serviceAnnotations }) => serviceAnnotations?.name === "shop_web"));
+  t.deepEqual(migrations(), ["migrate:1"]);
 });

@@ -1,6 +1,9 @@
 import test from "ava";
 import { ControlService } from "../../../src/api/generated/docker/swarmkit/v1/control.js";
-import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import {
+  RestartPolicy_RestartCondition as Restart,
+  TaskState,
+} from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { HistoryService } from "../../../src/api/generated/tswarm/v1/history.js";
 import { timestampMs, utcText } from "../../../src/api/time.js";
 import { restartElsewhere } from "../../../src/manager/features/storage/volumes/volume-users.js";
@@ -133,8 +136,18 @@ test("runs may overlap up to their limit, but one writer's follow each other", a
   t.is(job.running[0]!.jobIteration?.index, 4);
 });
 
-test("with the default restart policy a failing run ends after three restarts", async (t) => {
+test("without a restart policy a run that fails is not repeated, also after a client has written back the defaults", async (t) => {
   const job = await Job.create(t, jobSpec(YEARLY));
+  await job.runNow();
+  await job.end(FAILED);
+  await job.pass(60);
+  t.deepEqual([job.states, job.tasks.length], ["FAILED", 1]);
+  const { service } = await job.cluster.call(ControlService.getService, { serviceId: job.id, insertDefaults: true });
+  t.is(service!.spec!.task!.restart!.condition, Restart.NONE);
+});
+
+test("with a restart policy that has no limit a failing run ends after three restarts", async (t) => {
+  const job = await Job.create(t, jobSpec(YEARLY, { task: { restart: { condition: Restart.ON_FAILURE } } }));
   await job.runNow();
   for (let attempt = 0; attempt < 4; attempt++) {
     await job.end(FAILED);

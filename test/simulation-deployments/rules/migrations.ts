@@ -16,11 +16,11 @@ export const migrationRule: RuleMaker = ({ acts, wasDisturbed }, broken) => {
       runs.add(process);
       migrated.add(subject);
       const count = [...runs].filter((run) => run.service === service && run.version === version).length;
-      const deployments = acts.filter(({ step, app, output }) => {
+      const deployments = acts.filter(({ step, app }) => {
         if (step.kind === "deploy") return app.web === version;
         if (step.kind === "service update") return step.version === version;
-        // A rollback by hand deploys pre-start steps that have never passed, and those that its plan announces.
-        const isDue = !passed.has(subject) || output().includes(`_${service}: its pre-start steps run`);
+        // A rollback by hand deploys pre-start steps that have never passed.
+        const isDue = !passed.has(subject);
         return step.kind.endsWith("rollback") && service !== "migrate" && isDue;
       });
       if (count > deployments.length)

@@ -4,13 +4,14 @@ import {
   RestartPolicy,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { isJob } from "../../../model/service-spec.js";
+import { NO_RESTART_LABEL } from "../../../model/stacks/compose-meaning.js";
 import { asText } from "../../../model/template/task-template.js";
 import type { StackService } from "../../../rollout/stack.js";
 import type { StackContext } from "../container.js";
 import type { Field } from "../field.js";
 import type { ComposeWarnings } from "../warnings.js";
 import { readLinks, withAliases } from "./aliases.js";
-import { withContainer, withTask } from "./changes.js";
+import { withContainer, withLabels, withTask } from "./changes.js";
 import { withComposeLabels } from "./container-labels.js";
 import { readUpPolicy } from "./images.js";
 import { withVolumesFrom } from "./volumes-from.js";
@@ -28,7 +29,7 @@ const PLAIN_POLICIES = ["", "always", "missing", "if_not_present", "never", "bui
 export function keysToRead(service: Field, name: string, { notes, networks }: StackContext): Field {
   if (!service.isMapping) return service;
   const left = [...READ_LATER, ...WITHOUT_EFFECT, ...OPTIONAL.filter((key) => service.textOf(key) === "")];
-  if (/^(?:no|false)$/.test(service.textOf("restart"))) left.push("restart");
+  if (hasRestartNo(service)) left.push("restart");
   const policy = service.textOf("pull_policy");
   if (readUpPolicy(service)) left.push("pull_policy");
   else if (!PLAIN_POLICIES.includes(policy)) {
@@ -104,16 +105,22 @@ export function withComposeMeaning(
     const hasOrder = written.get("deploy")?.get("update_config")?.get("order") !== undefined;
     const labelled = withComposeLabels({ ...service, ...(hasOrder && { hasOrder }) }, written, context.names.stack);
     const literal = withTask(labelled, asText(labelled.spec.task!));
-    return withImpliedDependencies(withEntrypoint(withRestart(literal, isAwaited), written), written, section);
+    return withImpliedDependencies(withEntrypoint(withRestart(literal, written, isAwaited), written), written, section);
   });
   return withAliases(withVolumesFrom(each, section, context), section, context);
 }
 
+function hasRestartNo(service: Field): boolean {
+  return /^(?:no|false)$/.test(service.textOf("restart"));
+}
+
 /** Without `restart` a crash is still repaired, unless others wait for the result: then it fails the deployment. */
-function withRestart(service: StackService, isAwaited: boolean): StackService {
-  if (service.spec.task?.restart || isJob(service.spec)) return service;
+function withRestart(service: StackService, written: Field, isAwaited: boolean): StackService {
+  if (service.spec.task?.restart) return service;
+  const marked = hasRestartNo(written) ? withLabels(service, { [NO_RESTART_LABEL]: "true" }) : service;
+  if (isJob(service.spec)) return marked;
   const condition = isAwaited ? Condition.NONE : Condition.ON_FAILURE;
-  return withTask(service, { restart: RestartPolicy.fromPartial({ condition }) });
+  return withTask(isAwaited ? service : marked, { restart: RestartPolicy.fromPartial({ condition }) });
 }
 
 /** An empty entrypoint removes the image's. A specification says so by one empty word. */

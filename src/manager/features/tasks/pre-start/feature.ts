@@ -21,7 +21,11 @@ export const PRE_START: Feature = {
     { paths: CHOSEN, check: checkSteps },
     {
       paths: ["create", "update"],
-      apply: (service, { stored, context }, tx) => deferUntilStepsRan(tx, service, stored, context.store.clock.now()),
+      apply(service, { stored, context, emptyVolumes }, tx) {
+        // The rollback of a stack creates a removed service again. Its steps have passed in that release.
+        const isRestored = !stored && emptyVolumes !== undefined;
+        return isRestored ? service : deferUntilStepsRan(tx, service, stored, context.store.clock.now());
+      },
     },
     {
       paths: ["rollback-to"],
