@@ -86,7 +86,7 @@ async function database(t: ExecutionContext, cluster: Cluster): Promise<void> {
   t.regex(move, /warning: task db\.1 has files .* its replacement starts without them/);
   t.regex(move, /warning: service db keeps data in \S+\/record on node host2/);
   await tsctl(cluster, "service rm db");
-  await until("no anonymous volume is left", async () => !/[0-9a-f]{64}/.test(await volumeNames(cluster)), WAIT);
+  t.regex(await volumeNames(cluster), /[0-9a-f]{64}/, "the nodes keep the files for a week");
 }
 
 async function processTask(t: ExecutionContext, cluster: Cluster): Promise<void> {

@@ -1,4 +1,5 @@
 /** Derives the task that loads a dump from one of its service. It runs beside that one, and must touch nothing of it. The module is pure. */
+
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import {
   Annotations,
@@ -9,6 +10,7 @@ import {
 import { ISOLATED_LABEL, taskLabel } from "../../model/labels/task-label.js";
 import { inRehearsal, rehearsalOf } from "../../model/rehearsal.js";
 import { stopGraceMs } from "../../model/task-limits.js";
+import { ownVolumesOf, withVolumes } from "../../model/volumes/replica-volumes.js";
 import { directoryOf, isWithin } from "../../model/volumes/volume-directories.js";
 import { volumeUses } from "../../model/volumes/volume-use.js";
 import { processRuntime, readWorkload } from "../../model/workload.js";
@@ -41,7 +43,7 @@ export function loadTask(original: Task, id: string, place: LoadPlace): LoadTask
   const workload = readWorkload(original.spec);
   const uses = volumeUses(original);
   const standIns: string[] = [];
-  const mounts = workload.settings.mounts.flatMap((mount): readonly Mount[] => {
+  const mounts = withVolumes(workload.settings.mounts, ownVolumesOf(original)).flatMap((mount): readonly Mount[] => {
     const { type, source, target, readonly } = mount;
     const name = uses.find((use) => use.target === target)?.name;
     if (name === volume) return [stagingMount(mount, staging, place.file)];

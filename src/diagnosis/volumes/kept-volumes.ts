@@ -2,6 +2,7 @@
 
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { timestampMs } from "../../api/time.js";
+import { KEEPS_VOLUMES_LABEL } from "../../model/labels/task-label.js";
 import { formatBytes } from "../../model/text/format.js";
 import { hasChosenMount, KEPT_MS, largestAndLast } from "../../model/volumes/image-volumes.js";
 import { keepsPath, ownVolumesOf } from "../../model/volumes/replica-volumes.js";
@@ -24,7 +25,8 @@ export function keptVolumeProblem({ snapshot, service, nowMs }: ServiceCase): Pr
     const task = taskOf(copy);
     if (!task || task.id === copy.taskId || nowMs - timestampMs(task.meta?.createdAt) > KEPT_MS) return false;
     const isInSlot = snapshot.tasksByService.get(service.id)?.some(({ id }) => id === copy.taskId);
-    const passes = isInSlot && keepsPath(task, copy.target) && ["", copy.nodeId].includes(task.nodeId);
+    const isNext = task.nodeId === "" ? isInSlot : task.annotations?.labels[KEEPS_VOLUMES_LABEL] === copy.taskId;
+    const passes = isNext && keepsPath(task, copy.target);
     return !passes && ownVolumesOf(task)[copy.target] !== copy.name && !hasChosenMount(service.spec, copy.target);
   };
   const groups = largestAndLast(all.filter(isMissed));

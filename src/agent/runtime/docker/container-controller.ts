@@ -55,7 +55,7 @@ import { type ContainerTask, runsOnce } from "./container-task.js";
 import { ToolboxProcesses } from "./container-toolbox.js";
 import { type EngineStats, usageOf } from "./container-usage.js";
 import { findEarlier, takeEarlier } from "./earlier-container.js";
-import { copyDatabase, missesFiles } from "./replica-volumes.js";
+import { missesFiles, takeOverDatabase } from "./replica-volumes.js";
 import { killEarlierCommands, listedCommand } from "./running-commands.js";
 import { type ExitSource, HOST_RESTARTED, unreportedExit } from "./unreported-exit.js";
 
@@ -156,7 +156,7 @@ export class ContainerController implements TaskController {
       if (found && this.#isRestart) {
         await removeStage(this.#firstTaskId);
         await this.#deps.containers.rename(found, this.#task.name);
-      } else await copyDatabase(this.#deps, this.#task.task, this.#id!);
+      } else await takeOverDatabase(this.#deps, this.#task.task, this.#id!);
       await this.#project?.deliver(found?.Image);
       const id = this.#id!;
       if (this.#task.network === "sandbox") {

@@ -103,7 +103,7 @@ export async function databaseMounts(
  * ended and is not changed, so an interrupted copy is made again.
  * @throws EngineError, TaskError
  */
-export async function copyDatabase(engine: Engine, task: Task, containerId: string): Promise<void> {
+export async function takeOverDatabase(engine: Engine, task: Task, containerId: string): Promise<void> {
   const { client } = engine;
   const last = keepsDatabase(task) ? await lastContainer(engine, task) : undefined;
   if (!last || last.id === containerId || containerOf(task.spec)?.readOnly) return;

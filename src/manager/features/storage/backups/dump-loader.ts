@@ -1,4 +1,5 @@
 /** Finds the service that loads the dumps of a volume, and what its node needs for that. The functions read the store and nothing else. */
+
 import type { BackupStatus } from "../../../../api/generated/tswarm/v1/backups.js";
 import type {
   DumpLoader,
@@ -8,13 +9,14 @@ import type {
 import { isDump } from "../../../../model/backups/health.js";
 import { BACKUP_LABEL, NO_LOAD, usesBackupLabel } from "../../../../model/backups/labels.js";
 import { inRehearsal } from "../../../../model/rehearsal.js";
-import { slotUser, volumeUses } from "../../../../model/volumes/volume-use.js";
+import { volumeUses } from "../../../../model/volumes/volume-use.js";
 import { readWorkload } from "../../../../model/workload.js";
 import { failedPrecondition } from "../../../../rpc/status-error.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import { serviceName } from "../../../calls/names.js";
 import { plannedTask } from "../../../scheduler/plan-placement.js";
 import { rehearsalId } from "../../../state-restore.js";
+import { replicaUser, withOwnVolumes } from "../volumes/own-volumes.js";
 import { PINS } from "../volumes/records.js";
 import { type SlotUses, slotsOf } from "../volumes/volume-users.js";
 import { type VolumePolicy, volumePolicies } from "./policies.js";
@@ -56,7 +58,7 @@ export function withLoader(status: BackupStatus, read: StoreReader): BackupStatu
 export function loaderSlot(read: StoreReader, { serviceId, serviceName: name, slot }: DumpLoader): SlotUses {
   const service = read.get("service", serviceId);
   if (!service) throw failedPrecondition(`service ${name}, which loads the dump, was removed`);
-  return { service, slot, uses: volumeUses(slotUser(serviceId, service.spec, slot)) };
+  return { service, slot, uses: volumeUses(replicaUser(read, service, slot)) };
 }
 
 /**
@@ -72,7 +74,7 @@ export function loadOf(
   const { service, slot } = loaderSlot(read, loader);
   const { load: command, loadsOffline: isOffline } = volumePolicies(read).get(volume)?.policy ?? {};
   if (!command) throw failedPrecondition(`volume ${volume} no longer has the label ${BACKUP_LABEL.load}`);
-  const task = inRehearsal({ ...plannedTask(service), slot, nodeId }, rehearsalId(read));
+  const task = inRehearsal(withOwnVolumes(read, { ...plannedTask(service), slot, nodeId }), rehearsalId(read));
   const { secrets, configs } = readWorkload(task.spec).settings;
   return {
     task,

@@ -18,13 +18,14 @@ import { BackupSettingError } from "../../../../model/backups/setting-error.js";
 import { nodeMatches } from "../../../../model/constraint.js";
 import { IMAGE_VOLUME_DRIVER } from "../../../../model/labels/spec-labels.js";
 import { isSameTask } from "../../../../model/task-meaning.js";
+import { keepsDatabase, replicaOf } from "../../../../model/volumes/replica-volumes.js";
 import {
   hostPathOf,
   isPinnedDirectory,
   PIN_LABEL,
   pinnedTargets,
 } from "../../../../model/volumes/volume-directories.js";
-import { type VolumeUse, volumeUses } from "../../../../model/volumes/volume-use.js";
+import { tasksAtOnce, type VolumeUse, volumeUses } from "../../../../model/volumes/volume-use.js";
 import { readWorkload } from "../../../../model/workload.js";
 import { invalidArgument } from "../../../../rpc/status-error.js";
 import type { StoreReader } from "../../../../store/tables.js";
@@ -95,7 +96,9 @@ function checkCoverage(read: StoreReader, service: Service): void {
   const ofService = backupLabelsOf(spec?.annotations?.labels);
   // The exemption also holds for data that the leader pins later.
   const onlyExempts = isDeepStrictEqual(ofService, { [BACKUP_LABEL.schedule]: NO_SCHEDULE });
-  const coversNothing = hasBackupLabels(ofService) && !onlyExempts && covered.length === 0;
+  // A database gets its volume with its first task.
+  const getsVolume = keepsDatabase(replicaOf(spec)) && tasksAtOnce(spec) !== undefined;
+  const coversNothing = hasBackupLabels(ofService) && !onlyExempts && !getsVolume && covered.length === 0;
   const uncovered = (coversNothing ? uses : labelled).find((use) => !covered.includes(use));
   if (uncovered) throw invalidArgument(`volume ${uncovered.name} ${whyNotCovered(uncovered, service, read)}, ${only}`);
   if (coversNothing) {

@@ -1,11 +1,11 @@
 /** Warns before a service is changed of files that its tasks would no longer mount. */
+
 import { isDeepStrictEqual } from "node:util";
 import type { Service } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import { nodeMatches } from "../../../../model/constraint.js";
 import { firstFew } from "../../../../model/text/format.js";
 import { directoryOf, PIN_LABEL } from "../../../../model/volumes/volume-directories.js";
 import {
-  slotUser,
   tasksAtOnce,
   usesVolume,
   type VolumeUse,
@@ -19,6 +19,7 @@ import { nodeNameOf, serviceName } from "../../../calls/names.js";
 import { readConstraints } from "../../../scheduler/requirements.js";
 import { isWanted } from "../../../task-rules/task-life.js";
 import type { Survey } from "./node-survey.js";
+import { replicaUser } from "./own-volumes.js";
 import { PINS } from "./records.js";
 import { allSlots, isTiedTo, slotsOf, usesOf, volumeNamesOf } from "./volume-users.js";
 
@@ -116,7 +117,7 @@ function slotWarnings(stored: Service, { service, survey }: SpecChange, read: St
   if (after === 0 || service.spec?.mode?.$case !== "replicated") return [];
   const removed = slotsOf(stored, read).filter(({ slot }) => slot > after && (slot <= before || before === 0));
   return removed.flatMap(({ slot }) =>
-    volumeUses(slotUser(service.id, service.spec, slot)).flatMap((use) => {
+    volumeUses(replicaUser(read, service, slot)).flatMap((use) => {
       const isOwn = use.isPerSlot && volumeBinding(use, service.spec) === "pinned" && PINS.get(read, use.name);
       const nodeIds = isOwn ? nodesWithFiles(use.name, survey, read) : [];
       if (nodeIds.length === 0) return [];
