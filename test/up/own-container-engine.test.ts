@@ -82,3 +82,36 @@ test.serial("a replica keeps its container until its service is changed or force
     await cluster.until("no container is left", () => containers("-a").length === 0);
   });
 });
+
+test.serial("a replica in the host's network takes its container back after docker start", async (t) => {
+  await withCluster(t, async (cluster) => {
+    const { restart, deploy } = WEB;
+    const command = ["sh", "-c", PROGRAM.replace("cat /greeting /run/secrets/key", "echo row")];
+    const web = {
+      image: "own:1",
+      command,
+      restart,
+      network_mode: "host",
+      deploy: { restart_policy: deploy.restart_policy },
+    };
+    const file = join(cluster.directory, "host.yaml");
+    writeFileSync(file, JSON.stringify({ name: "host", services: { web } }));
+    await cluster.engines.load(makeImage({ tags: ["own:1"] }));
+    const tsctl = (line: string) => start(["-s", cluster.socket, "-f", file, ...line.split(" ")]).outcome;
+    t.like(await tsctl("up --resolve-image never --verify 0s"), { status: 0 });
+    const taskId = async () => (await tsctl("ps -q")).stdout.trim();
+    const first = await taskId();
+    const docker = (host: string, ...words: string[]) =>
+      execFileSync("docker", words, { env: cluster.engines.clientEnvironment(host), encoding: "utf8" }).trim();
+    const running = (host: string) => docker(host, "ps", "-q", "--filter", "name=host_web");
+    const host = HOSTS.find((one) => running(one) !== "")!;
+    const id = running(host);
+    await tsctl("stop");
+    docker(host, "start", id);
+    t.like(await tsctl("start --verify 0s"), { status: 0 });
+    t.not(await taskId(), first);
+    t.is(running(host), id);
+    t.regex(docker(host, "logs", id), /start 2\nbye\nstart 3$/);
+    t.like(await tsctl("down"), { status: 0 });
+  });
+});

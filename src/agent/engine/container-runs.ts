@@ -67,8 +67,13 @@ export class ContainerRuns {
   /** Returns a container's state as a task sees it: until that task has started it, it is like a new one. */
   seenBy(taskId: string, container: ContainerDetails): ContainerDetails {
     const { State: state } = container;
-    const isWaiting = state.Status === "exited" && state.StartedAt === this.of(taskId)?.startedBefore;
-    return isWaiting ? { ...container, State: { ...state, Status: "created", Health: null } } : container;
+    const startedBefore = this.of(taskId)?.startedBefore;
+    if (startedBefore === undefined) return container;
+    if (state.Status === "exited" && state.StartedAt === startedBefore)
+      return { ...container, State: { ...state, Status: "created", Health: null } };
+    // The engine keeps the results of the earlier tasks' health checks.
+    const log = state.Health?.Log?.filter(({ End }) => Date.parse(End) >= Date.parse(state.StartedAt));
+    return log ? { ...container, State: { ...state, Health: { ...state.Health!, Log: log } } } : container;
   }
 
   /** Gives a stopped container to a task. @throws Error when that cannot be recorded */

@@ -87,6 +87,11 @@ export class EngineContainers {
     await this.#client.json(request(`${name}-${this.#nodeId.slice(0, 8)}`));
   }
 
+  /** Stops a container with its own stop signal and grace period. */
+  async stop(id: string): Promise<void> {
+    await this.#requestIgnoring([404], { method: "POST", path: `/containers/${id}/stop`, timeoutMs: SLOW_TIMEOUT_MS });
+  }
+
   /** Sends a signal to a container; does nothing when the container is not running or no longer exists. */
   async kill(id: string, signal: string): Promise<void> {
     await this.#requestIgnoring([404, 409], { method: "POST", path: `/containers/${id}/kill`, query: { signal } });

@@ -416,9 +416,8 @@ export class ContainerController implements TaskController {
 
   /** Reads the state of a container that may not have started yet. @throws TaskError when there is no container */
   async #inspectBeforeStart(): Promise<ContainerDetails> {
-    const { containers, clock } = this.#deps;
     if (!(await this.#find()) && !this.#hasPassedOn && !this.#files.wasStarted())
-      this.#id = await takeEarlier(containers, this.#task, () => clock.now());
+      this.#id = await takeEarlier(this.#deps, this.#task, this.#files.runDir);
     const found = await this.#details();
     return found && found.State.Status !== "removing" ? found : this.#lost();
   }

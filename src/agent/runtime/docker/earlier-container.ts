@@ -1,11 +1,12 @@
 /** Finds the container in which a project's replica has run before, for the task that starts it again. */
 
 import { Mount_Type as MountType } from "../../../api/generated/docker/swarmkit/v1/types.js";
+import type { Clock } from "../../../async/clock.js";
 import { NODE_LABEL, TASK_LABEL } from "../../../model/labels/spec-labels.js";
 import { CONTAINER_LABEL } from "../../../model/labels/task-label.js";
 import { ownVolumesOf, withVolumes } from "../../../model/volumes/replica-volumes.js";
 import { cleanPath } from "../../../model/volumes/volume-directories.js";
-import { payloadName } from "../../engine/container-files.js";
+import { ContainerFiles, payloadName } from "../../engine/container-files.js";
 import type { EngineContainers } from "../../engine/engine-containers.js";
 import { ignoreGone } from "../../engine/engine-error.js";
 import type { ContainerDetails } from "../../engine/engine-types.js";
@@ -29,14 +30,20 @@ export async function findEarlier(
  * @throws TaskError (not fatal) while it still runs; EngineError
  */
 export async function takeEarlier(
-  containers: EngineContainers,
+  { containers, clock }: { readonly containers: EngineContainers; readonly clock: Clock },
   task: ContainerTask,
-  nowMs: () => number,
+  runDir: string,
 ): Promise<string | undefined> {
   const found = await findEarlier(containers, task);
   if (!found) return undefined;
-  if (found.State.Running) throw new TaskError(`${task.label}: its container still runs the previous task`, false);
-  containers.runs.handOver(found.Config.Labels![TASK_LABEL]!, task.task.id, found.State.StartedAt, nowMs());
+  const firstTaskId = found.Config.Labels![TASK_LABEL]!;
+  if (found.State.Running) {
+    // Outside of a sandbox, "docker restart" can start it for no task.
+    const isOfTask = (id: string): boolean => new ContainerFiles(runDir, id).process()?.pid === found.State.Pid;
+    if (!containers.runs.tasksIn([firstTaskId]).some(isOfTask)) await containers.stop(found.Id);
+    throw new TaskError(`${task.label}: waiting for its container to stop`, false);
+  }
+  containers.runs.handOver(firstTaskId, task.task.id, found.State.StartedAt, clock.now());
   return found.Id;
 }
 
