@@ -79,3 +79,9 @@ test("a context keeps its last address, and one that a newer node has", (t) => {
   const reused = { socket: "ssh://a", fallbacks: ["ssh://b"], nodes: { old: "ssh://b", new: "ssh://b" } };
   t.deepEqual(withoutNode(reused, "old"), { ...reused, nodes: { new: "ssh://b" } });
 });
+
+test("the refusal to retire a manager that a recovery has dropped does not say to start it", (t) => {
+  const nodes = [{ ...node("a manager down"), managerStatus: undefined }, node("b manager")];
+  const facts = { node: nodes[0]!, nodes, services: [], tasks: [], volumes: [], isOnlyWayIn: false };
+  t.regex(retirementRefusal(facts) ?? "", /cluster; before you start the host, run "tsctl why a"; if the host is lost/);
+});

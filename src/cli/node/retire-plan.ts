@@ -55,7 +55,12 @@ export function retirementRefusal(facts: RetirementFacts): string | undefined {
     if (isDrained && !isManager(node) && !isNeeded) return undefined;
     const commands =
       isNeeded || facts.unpinned?.length ? `"${retireCommand(name)}"` : lostNodeCommands(name, isManager(node));
-    return `${name} is down, so its volumes cannot be moved and it cannot leave the cluster; start the host again; if the host is lost for good, run ${commands}`;
+    // A manager without a status is no member, as after --force-new-cluster, and must not start with its old state.
+    const start =
+      isManager(node) && !node.managerStatus
+        ? `before you start the host, run "tsctl why ${name}"`
+        : "start the host again";
+    return `${name} is down, so its volumes cannot be moved and it cannot leave the cluster; ${start}; if the host is lost for good, run ${commands}`;
   }
   const managers = others.filter(isManager);
   if (isManager(node) && managers.length === 0) {

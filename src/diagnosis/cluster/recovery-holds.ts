@@ -125,8 +125,8 @@ function newerVersionProblem(snapshot: ClusterSnapshot, services: readonly HeldS
     variables.length > 0
       ? `first set each stored variable again that you have changed since that time, with "${tsctl("env set -p", stack, "NAME")}"${differing}; then `
       : "";
-  // Until a variable is set again, a deployment would most likely be refused for an old value.
-  const checksVariables = newerValues.length > 0 && stale.length > 0 && stale.length === variables.length;
+  // Until a variable is set again, a deployment may bring back an old password.
+  const checksVariables = stale.length > 0 && stale.length === variables.length;
   const repeat = stack
     ? `${ofVariables}deploy the newest files of ${stack} from their folder`
     : isUnknown

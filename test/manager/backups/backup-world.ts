@@ -71,13 +71,13 @@ export class BackupWorld {
     this.volumes = volumes;
   }
 
-  /** Starts the manager a with the target "nas", and the service db on the volume "data" of node b. */
+  /** Starts the manager a with the target "nas", which is not nightly, and the service db on the volume "data" of node b. */
   static async of(t: ExecutionContext, draft: SpecDraft | null = {}): Promise<BackupWorld> {
     const world = new BackupWorld(await VolumeWorld.of(t));
     t.teardown(() => world.#endTerm());
     world.#beginTerm("a");
     await world.addSecret("key", `${KEY}\n`);
-    await world.putTarget();
+    await world.putTarget({ isNightly: false });
     world.done.length = 0;
     world.volumes.put("b");
     if (draft) await world.deploy("db", draft);

@@ -5,6 +5,7 @@ import { BackupTarget, BackupRun_Phase as Phase } from "../../../src/api/generat
 import { timestampMs } from "../../../src/api/time.js";
 import { writeOwnLevel } from "../../../src/manager/cluster-level.js";
 import { BACKUPS } from "../../../src/manager/features/storage/backups/feature.js";
+import { TARGETS } from "../../../src/manager/features/storage/backups/records.js";
 import { PINS } from "../../../src/manager/features/storage/volumes/records.js";
 import { backupState } from "../../../src/model/backups/health.js";
 import { DEFAULT_KEEP, parseKeep } from "../../../src/model/backups/labels.js";
@@ -152,9 +153,13 @@ test("the backup of a volume that could not be measured ends at the limit, and i
 
 test("a target from before the upgrade keeps its schedules, until it is made the nightly one", async (t) => {
   const world = await BackupWorld.of(t);
-  await world.volumes.store.update(writeOwnLevel);
+  await world.volumes.store.update((tx) => {
+    TARGETS.put(tx, { ...TARGETS.get(tx, "nas")!, isNightly: undefined });
+    writeOwnLevel(tx);
+  });
   await world.putTarget({ clusterKeep: "all" }, true);
   await world.putTarget(FAR);
+  await world.pass(MINUTE_MS);
   t.deepEqual(schedules(world), []);
   await world.putTarget({ isNightly: true, clusterSchedule: "@weekly" }, true);
   t.deepEqual(schedules(world), ["state nas @weekly", "data nas 0 3 * * *"]);
@@ -191,11 +196,16 @@ test("a read-only target becomes the nightly one when the cluster takes it over"
   t.is(schedules(world).length, 2);
 });
 
-test("nightly backups do not begin beside a node of Docker's", async (t) => {
+test("nightly backups begin only when the last node of Docker's has gone", async (t) => {
   const world = await withoutTarget(t);
   await addDockerNode(world);
-  t.regex((await world.putTarget()).join(), /have not begun.*"tsctl backup-target update --nightly nas"/);
+  t.regex((await world.putTarget()).join(), /^nightly backups begin only when/);
+  await world.putTarget({ clusterKeep: "all" }, true);
+  await world.pass(MINUTE_MS);
   t.deepEqual(schedules(world), []);
+  await world.volumes.store.update((tx) => tx.remove("node", "d"));
+  await world.pass(MINUTE_MS);
+  t.deepEqual(schedules(world), ["state nas 30 3 * * *", "data nas 0 3 * * *"]);
 });
 
 test("nightly backups go on when a node of Docker's joins, and a return to Docker only warns of them", async (t) => {

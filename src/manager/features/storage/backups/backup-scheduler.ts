@@ -11,6 +11,7 @@ import type { Dependencies } from "../../../dependencies.js";
 import type { Reconciler } from "../../../loop/control-loop.js";
 import { PINS } from "../volumes/records.js";
 import { MAX_MEASURED, measureVolumes } from "./nightly-sizes.js";
+import { beginNightly, dueNightlyTarget } from "./nightly-target.js";
 import type { StepDependencies } from "./node-steps.js";
 import { BACKUPS, RUNS, recordOf, subjectKey, TARGETS } from "./records.js";
 import { newRun, recordRun } from "./run-start.js";
@@ -96,6 +97,8 @@ export class BackupScheduler implements Reconciler {
 
   #plan(read: StoreReader): Plan {
     if (TARGETS.all(read).length + RUNS.all(read).length === 0) return {};
+    const first = dueNightlyTarget(read);
+    if (first) return { change: (tx) => beginNightly(tx, first) };
     const now = { hostMs: this.#deps.clock.now(), clusterMs: this.#deps.store.clock.now() };
     const subjects = wantedSubjects(
       read,

@@ -8,10 +8,8 @@ import {
 import type { Repository } from "../../../../api/generated/tswarm/v1/restic.js";
 import { subjectText } from "../../../../model/backups/health.js";
 import { BACKUP_LABEL, NO_SCHEDULE, parseKeep, TARGET_NAME } from "../../../../model/backups/labels.js";
-import { NIGHTLY_STATE_SCHEDULE } from "../../../../model/backups/nightly.js";
 import { checkLocation, repositoryLocation } from "../../../../model/backups/repository.js";
 import { BackupSettingError } from "../../../../model/backups/setting-error.js";
-import { DATA_DEFAULTS_LEVEL } from "../../../../model/nodes/levels.js";
 import {
   alreadyExists,
   failedPrecondition,
@@ -23,11 +21,10 @@ import type { Cause } from "../../../../store/cause.js";
 import { nameKey, type StoreReader } from "../../../../store/tables.js";
 import type { Transaction } from "../../../../store/transaction.js";
 import { orInvalid } from "../../../calls/refusals.js";
-import { requireLevel } from "../../../cluster-level.js";
-import { mayBeginDefault } from "../../../derived-defaults.js";
 import { checkManagers } from "../../../docker-guards/docker-managers.js";
 import { addExtension, type RecordWriter } from "../../../resource-records.js";
 import { isRehearsal } from "../../../state-restore.js";
+import { storeTarget } from "./nightly-target.js";
 import { backupNodeProblem, runSteps, type StepDependencies } from "./node-steps.js";
 import { readOnlyProblem, volumePolicies } from "./policies.js";
 import { BACKUPS, CATALOGS, isRunning, RUNS, subjectKey, TARGETS } from "./records.js";
@@ -86,31 +83,6 @@ export async function putTarget(
     const ofDefault = storeTarget(tx, target, { isNightly: asked.isNightly, wantsNoState });
     return [...warnings, ...ofDefault, ...(kept ? [] : placeWarnings(tx, target)), ...scheduleWarnings(tx, target)];
   }, cause);
-}
-
-interface NightlyChoice {
-  /** Undefined if the request does not say. */
-  readonly isNightly: boolean | undefined;
-  readonly wantsNoState: boolean;
-}
-
-/** Stores a target. The cluster's first writable one becomes the nightly one, of which there is at most one. @returns warnings @throws StatusError */
-function storeTarget(tx: Transaction, target: BackupTarget, choice: NightlyChoice): readonly string[] {
-  const { name, isReadOnly } = target;
-  if (choice.isNightly) {
-    requireLevel(tx, DATA_DEFAULTS_LEVEL, "--nightly");
-    if (isReadOnly) throw failedPrecondition(`backup target ${name} would be read-only, so it cannot be --nightly`);
-  }
-  const isFirst = !isReadOnly && target.isNightly === undefined && TARGETS.all(tx).every((one) => one.isReadOnly);
-  if (!choice.isNightly && !(isFirst && mayBeginDefault(tx))) {
-    TARGETS.put(tx, target);
-    const later = `nightly backups have not begun, because the cluster has Docker's nodes or has not finished its upgrade; to begin them afterwards, run "tsctl backup-target update --nightly ${name}"`;
-    return isFirst ? [later] : [];
-  }
-  for (const other of TARGETS.all(tx)) if (other.isNightly) TARGETS.put(tx, { ...other, isNightly: undefined });
-  const clusterSchedule = target.clusterSchedule || (choice.wantsNoState ? "" : NIGHTLY_STATE_SCHEDULE);
-  TARGETS.put(tx, { ...target, isNightly: true, clusterSchedule });
-  return [];
 }
 
 /** @throws StatusError (INVALID_ARGUMENT) */
