@@ -79,7 +79,8 @@ function directoryCause(
   const text = `it waits for its files: ${said}`;
   if (node && isDown(node)) {
     const blames = { kind: "node", id: node.id, effect: "waits for its files, which are on that node" } as const;
-    return { text, command: agentCommand(node), blames };
+    const host = hostAdvice(snapshot, node);
+    return { text: text + host.text, command: host.command, blames };
   }
   if (node && node.spec?.availability !== Availability.ACTIVE)
     return { text, command: tsctl("node update --availability active", nodeArgument(snapshot, node)) };
