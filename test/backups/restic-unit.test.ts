@@ -18,7 +18,7 @@ test("a volume is backed up and restored faithfully, and restic ends with the ag
   for (const name of ["data", "endless"]) await volumes.create({ name, driver: "", options: {}, labels: {} });
   const child = `${process.execPath} ${PROJECT}/build/test/agent/backups/restic-child.js`;
   const changes = ["Type=oneshot", "Restart=no", "WatchdogSec=0", "TimeoutStartSec=infinity", "ExecStart="];
-  const program = `ExecStart=${child} node ${STATE} /bed/target/volume password $VOLUME`;
+  const program = `ExecStart=${child} node ${STATE} /bed/target/volume password $VOLUME $WRITER`;
   writeFileSync(join(bed.shared, "test.conf"), ["[Service]", ...changes, program].join("\n"));
   writeFileSync(join(bed.shared, "fill"), RESTORABLE_FILES);
   writeFileSync(join(bed.shared, "describe"), DESCRIBE_TREE);
@@ -36,6 +36,17 @@ test("a volume is backed up and restored faithfully, and restic ends with the ag
   t.is(await describe("restored"), await describe("volumes/data/_data"));
   t.is(await bed.run(UNITS), "");
 
+  await bed.run(`systemd-run --unit writer sleep infinity
+    printf 'VOLUME=data\\nWRITER=%s\\n' "$(systemctl show --value -p MainPID writer)" >/etc/default/tswarmd
+    systemctl start --no-block tswarmd`);
+  const frozen = (state: number) =>
+    `grep 'frozen ${state}' "$(find /sys/fs/cgroup -path '*/writer.service/cgroup.events')"`;
+  await bed.run(`until ${frozen(1)}; do sleep 0.02; done
+    systemctl kill --kill-who=main --signal=KILL tswarmd`);
+  await t.notThrowsAsync(bed.until(frozen(0)), "the writer thaws without an agent");
+  await bed.until(`[ -z "$(${UNITS}; pgrep -x restic)" ]`);
+
+  await bed.run("rm -f /bed/target/volume/locks/*");
   await start("endless", "--no-block");
   await bed.until("ls /bed/target/volume/locks | grep .");
   await bed.run("systemctl kill --kill-who=main --signal=KILL tswarmd");

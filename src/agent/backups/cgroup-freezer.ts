@@ -45,6 +45,10 @@ export function setFreezer(freezer: string, state: "frozen" | "thawed"): void {
   unlessMissing(() => writeFileSync(freezer, FREEZERS[basename(freezer)]![state], { flag: "r+" }), "ENODEV");
 }
 
+export function isThawed(freezer: string): boolean {
+  return readIfExists(freezer, "ENODEV")?.trim() === FREEZERS[basename(freezer)]!.thawed;
+}
+
 /** Whether no process of the cgroup runs. One that is in a system call freezes only when that has returned. */
 export function isAtRest(freezer: string): boolean {
   const file = basename(freezer) === "cgroup.freeze" ? join(dirname(freezer), "cgroup.events") : freezer;

@@ -14,7 +14,7 @@ import type { TaskFreezes } from "../task-freezes.js";
 import { checkUnused } from "../volumes/plain-volume.js";
 import { ScriptRunner } from "../volumes/transfer/script-runner.js";
 import type { TransferNode } from "../volumes/transfer/transfer-context.js";
-import { freezerOf, isAtRest, recordFreeze, setFreezer, watchdogScript } from "./cgroup-freezer.js";
+import { freezerOf, isAtRest, isThawed, recordFreeze, setFreezer, watchdogScript } from "./cgroup-freezer.js";
 
 export interface FreezingNode extends Pick<TransferNode, "nodeId" | "runDir" | "isUnit" | "volumes" | "tasks"> {
   readonly freezes: TaskFreezes;
@@ -31,6 +31,15 @@ export interface Frozen {
   check(): Promise<void>;
 }
 
+/** Says that no moment was found at which the volumes had all data of their writers. */
+export class NeedsStopError extends Error {}
+
+/** Says whether a volume has all the data of these frozen tasks. */
+type IsWhole = (writers: readonly Task[]) => Promise<boolean>;
+
+/** How often the writers are thawed for a moment, so that they finish a transaction. */
+const MAX_ATTEMPTS = 20;
+const ATTEMPT_PAUSE_MS = 50;
 /** How long a freeze waits for a writer that is starting or stopping. */
 const SETTLE_MS = 60_000;
 const SETTLE_POLL_MS = 50;
@@ -44,7 +53,7 @@ export class GroupFreeze {
   readonly #node: FreezingNode;
   readonly #limitMs: number;
   /** The volumes whose final passes have arrived, and have not ended. */
-  readonly #present = new Set<string>();
+  readonly #present = new Map<string, IsWhole>();
   readonly #complete = Promise.withResolvers<void>();
   readonly #thawed = new AbortController();
   #expected: readonly string[] = [];
@@ -71,19 +80,19 @@ export class GroupFreeze {
     this.#complete.resolve();
   }
 
-  /** Runs the final pass of one volume while the writers are frozen. @throws Error */
-  async during<T>(volume: string, pass: (frozen: Frozen) => Promise<T>, ended: AbortSignal): Promise<T> {
+  /** Resolves when the writers of all volumes are frozen. @throws NeedsStopError; Error */
+  async join(volume: string, isWhole: IsWhole, ended: AbortSignal): Promise<Frozen> {
     if (this.#hasBegun) throw new Error("the other volumes of its tasks were frozen without it");
     const signal = AbortSignal.any([ended, this.thawed]);
-    this.#present.add(volume);
+    this.#present.set(volume, isWhole);
     this.expect(this.#expected);
     // The writers need not wait for the end of a restic that was interrupted.
     ended.addEventListener("abort", () => this.leave(volume));
-    this.#frozen ??= this.#complete.promise.then(() => this.#freeze([...this.#present]));
+    this.#frozen ??= this.#complete.promise.then(() => this.#freeze([...this.#present.keys()]));
     await abortable(this.#frozen, signal);
     const check = (): Promise<void> => this.#check(volume);
     await check();
-    return pass({ signal, endsAtMs: this.#endsAtMs, hasWriters: this.#freezers.size > 0, check });
+    return { signal, endsAtMs: this.#endsAtMs, hasWriters: this.#freezers.size > 0, check };
   }
 
   /** Must be called when the step of a volume has ended in any way. The writers thaw after the last one. */
@@ -106,7 +115,7 @@ export class GroupFreeze {
     const writers = this.#writers(volumes).filter(({ id }) => !freezes.isStopping(id));
     this.#freezers = new Map(writers.flatMap((task) => [freezerOf(task) ?? []].flat().map((one) => [task.id, one])));
     // A container that somebody has paused stays so.
-    const freezers = [...this.#freezers.values()].filter((one) => !isAtRest(one));
+    const freezers = [...this.#freezers.values()].filter(isThawed);
     const taskIds = writers.flatMap((task) => [task.id, ownerTaskId(task) ?? []].flat());
     const name = randomBytes(8).toString("hex");
     const removeRecord = recordFreeze(runDir, name, { taskIds, freezers });
@@ -125,9 +134,24 @@ export class GroupFreeze {
     });
     freezes.add({ taskIds, volumes, thawed, interrupt });
     await abortable(watchdog, thawed);
+    const frozen = writers.filter(({ id }) => this.#freezers.has(id));
+    for (let attempt = 1; ; attempt++) {
+      await this.#bringToRest(freezers);
+      const answers = await Promise.all(this.#present.values().map((isWhole) => isWhole(frozen)));
+      if (answers.every(Boolean)) return;
+      if (attempt === MAX_ATTEMPTS) throw new NeedsStopError("a database has data outside of its volume");
+      thawed.throwIfAborted();
+      for (const freezer of freezers) setFreezer(freezer, "thawed");
+      await pause(ATTEMPT_PAUSE_MS, thawed);
+    }
+  }
+
+  async #bringToRest(freezers: readonly string[]): Promise<void> {
+    const { thawed } = this;
     thawed.throwIfAborted();
-    for (const limitMs = performance.now() + FREEZING_MS; !freezers.every(isAtRest);) {
+    for (const limitMs = performance.now() + FREEZING_MS; ;) {
       for (const freezer of freezers) setFreezer(freezer, "frozen");
+      if (freezers.every(isAtRest)) return;
       if (performance.now() > limitMs)
         throw new Error("a task cannot be frozen, because it waits for a disk or a share");
       await pause(FREEZING_POLL_MS, thawed);

@@ -3,6 +3,7 @@
 import { existsSync, lstatSync, mkdirSync, mkdtempSync, readdirSync, renameSync, statSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type {
   ResticStepRequest_Dump as Dump,
   ResticStepRequest_Open as Open,
@@ -39,8 +40,9 @@ import type { TransferNode } from "../volumes/transfer/transfer-context.js";
 import { checkSpace } from "../volumes/transfer/transfer-target.js";
 import { copyDatabase } from "./database-copy.js";
 import { writeDump } from "./dump-file.js";
-import type { FreezingNode, Frozen, GroupFreeze } from "./group-freeze.js";
+import { type FreezingNode, type Frozen, type GroupFreeze, NeedsStopError } from "./group-freeze.js";
 import { findDatabase } from "./mounted-databases.js";
+import { hasOutsideJournal } from "./outside-journals.js";
 import { Restic, type SaveRequest } from "./restic.js";
 import { RepositoryCheck, type RepositoryDamage } from "./restic-check.js";
 import { isProblem, ResticError } from "./restic-errors.js";
@@ -132,14 +134,13 @@ export class NodeBackup {
         await this.#open(restic, step.value, signal);
         return {};
       case "prepare": {
-        if (step.value.freezes && (await this.#hasSideFileOutside())) return { needsStop: true };
         const snapshots = await this.#prepare(restic, signal);
         if (step.value.freezes) return { snapshots };
         for (const line of (await this.#node.volumes.guards?.guardUsers(this.#key, this.#name)) ?? []) this.#warn(line);
         return { snapshots };
       }
       case "copy":
-        if (freeze) return { snapshots: await this.#copyFrozen(restic, freeze, signal) };
+        if (freeze) return this.#copyFrozen(restic, freeze, signal);
         return {
           snapshots: await (step.value.isLive
             ? this.#copyLive(restic, signal)
@@ -267,18 +268,20 @@ export class NodeBackup {
     return this.#save(restic, "live", { ...(await this.#measure(volume, signal)), parent }, signal);
   }
 
-  /** Whether a database may be frozen in the middle of a transaction, whose journal the backup would lack. */
-  async #hasSideFileOutside(): Promise<boolean> {
-    const database = await findDatabase(this.#node, await this.#volume());
-    return database !== undefined && database.archives === undefined;
-  }
-
   /** An agent that has restarted repeats the first pass, so that the writers do not wait for all of the reading. */
-  async #copyFrozen(restic: Restic, freeze: GroupFreeze, signal: AbortSignal): Promise<readonly Snapshot[]> {
+  async #copyFrozen(restic: Restic, freeze: GroupFreeze, signal: AbortSignal): Promise<BackupStepResult> {
     const isUsed = this.#node.tasks().some((task) => !hasEnded(task) && usesVolume(task, this.#name));
     if (isUsed && !this.#made.some(({ kind }) => kind === "prepare")) await this.#firstPass(restic, signal);
     await this.#earlier(restic, signal);
-    return freeze.during(this.#name, (frozen) => this.#copyExactly(restic, { frozen }, frozen.signal), signal);
+    const volume = await this.#volume();
+    const isWhole = async (writers: readonly Task[]) => !(await hasOutsideJournal(this.#node, writers, volume));
+    try {
+      const frozen = await freeze.join(this.#name, isWhole, signal);
+      return { snapshots: await this.#copyExactly(restic, { frozen }, frozen.signal) };
+    } catch (error) {
+      if (error instanceof NeedsStopError) return { needsStop: true };
+      throw error;
+    }
   }
 
   /**

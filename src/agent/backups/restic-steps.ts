@@ -104,8 +104,8 @@ export class ResticSteps {
     run.abandoned.refresh();
     const wanted = step.$case === "copy" ? step.value.freeze : undefined;
     if (wanted) this.#freezes.get(wanted.groupId)?.expect(wanted.volumes);
-    // A run that turns out to need a stop is prepared again.
-    const name = step.$case === "prepare" && step.value.freezes ? "prepare to freeze" : step.$case;
+    // A run that turns out to need a stop takes both passes again.
+    const name = wanted || (step.$case === "prepare" && step.value.freezes) ? `${step.$case} to freeze` : step.$case;
     const known = run.results.get(name);
     if (known) return known;
     const freeze = wanted && this.#freezeOf(wanted);

@@ -79,9 +79,9 @@ test("the scheduled volumes of a database are in one freeze, which a failed run 
 
 test("a run is prepared again, and stops the tasks, if the node finds that a freeze would miss data", async (t) => {
   const world = await worldOf(t);
-  world.answer = ({ step }) => (step?.$case === "prepare" && step.value.freezes ? { needsStop: true } : undefined);
+  world.answer = (request) => (freezeOf(request) ? { needsStop: true } : undefined);
   t.like((await world.start())(), { phase: Phase.DONE, hasStoppedTasks: true });
-  t.deepEqual(world.done.map(stepName).slice(1, 4), ["prepare", "prepare", "final pass"]);
+  t.deepEqual(world.done.map(stepName).slice(1, 5), ["prepare", "final pass", "prepare", "final pass"]);
 });
 
 for (const [frozenMs, attempts] of [

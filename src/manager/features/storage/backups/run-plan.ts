@@ -109,7 +109,7 @@ export function afterStep(before: BackupRun, answer: ResticStepResponse, read: S
     const isIdle = hasFinalPass(run) && usersOf(run, read).length === 0;
     return { ...inPhase(run, Phase.COPYING, nowMs), prepared: isIdle ? timestampOf(nowMs) : undefined };
   }
-  if (answer.needsStop) return { ...run, freezes: false };
+  if (answer.needsStop) return { ...inPhase(run, Phase.COPYING, nowMs), freezes: false, prepared: undefined };
   const [snapshot] = answer.snapshots;
   // A node finishes the backup in its first pass if a stop would discard the log of a database.
   if (run.phase === Phase.COPYING && hasFinalPass(run) && !snapshot) {
