@@ -24,7 +24,7 @@ test("the writer is frozen between two transactions, and stopped if one does not
     writeFileSync(path("app.db"), "");
     await cluster.engines.load(makeImage({ tags: ["db:1"] }));
     await tsctl("secret create key", path("key"));
-    await tsctl("backup-target create nas --password-secret key --repository", path("nas"));
+    await tsctl("backup-target create nas --no-nightly --password-secret key --repository", path("nas"));
     await tsctl(
       "service create --name db --no-resolve-image --pull never --image db:1 --label tswarm.volume.pin=/app.db",
       ...["--mount", "type=bind,source=/usr,target=/usr,readonly"],

@@ -90,7 +90,7 @@ function problemOf(snapshot: ClusterSnapshot, status: BackupStatus, nowMs: numbe
       ...about,
       kind: "backup-stuck",
       severity: "error",
-      summary: "its backup keeps its services stopped",
+      summary: `its backup keeps its services ${run.freezes ? "frozen" : "stopped"}`,
       cause:
         run.phase === Phase.STOPPING
           ? "the backup is waiting for a task that uses the volume to stop, and that task is still running"
@@ -135,7 +135,9 @@ export function backupFindings(serviceCase: ServiceCase): readonly SourceFinding
       last ? `${volume} was backed up to ${target} ${ago} ago` : `${volume} has no backup yet`,
       checks?.verified ? `all data was verified at ${utcText(timestampMs(checks.verified))}` : "",
       ...runWarnings(status),
-      run && isFinalPass(run) ? "its tasks are stopped while a backup reads the last changes" : "",
+      run && isFinalPass(run)
+        ? `its tasks are ${run.freezes ? "frozen" : "stopped"} while a backup reads the last changes`
+        : "",
       run && !isFinalPass(run) && backupState(status) === "running" ? "a backup is running" : "",
       next ? `the next is due at ${utcText(timestampMs(next))}` : "",
     ];
@@ -146,8 +148,9 @@ export function backupFindings(serviceCase: ServiceCase): readonly SourceFinding
 
 /** Returns the volume for whose backup a service is stopped now, if any. */
 export function stoppedForBackup({ snapshot, service }: Omit<ServiceCase, "nowMs">): string | undefined {
-  return snapshot.backups?.statuses.find(({ run }) => run && isFinalPass(run) && run.serviceIds.includes(service.id))
-    ?.volume;
+  return snapshot.backups?.statuses.find(
+    ({ run }) => run && isFinalPass(run) && !run.freezes && run.serviceIds.includes(service.id),
+  )?.volume;
 }
 
 /** Says how a volume is brought back without its node; undefined when no backup of it is known. */

@@ -8,6 +8,7 @@ import { BackupsService } from "../../../../api/generated/tswarm/v1/backups.js";
 import { RestoresService } from "../../../../api/generated/tswarm/v1/restores.js";
 import { BACKUP_LABEL, BACKUP_LABELS, usesBackupLabel, usesBackupLabels } from "../../../../model/backups/labels.js";
 import { harmful } from "../../../../model/docker/docker-limits.js";
+import { DATA_DEFAULTS_LEVEL } from "../../../../model/nodes/levels.js";
 import { unary } from "../../../../rpc/server-call.js";
 import type { Store } from "../../../../store/store.js";
 import { CHOSEN, WITH_ROLLBACK } from "../../../control/hooks.js";
@@ -68,6 +69,13 @@ export const BACKUPS: Feature<Leader> = {
       }
     },
   },
+  newSettings: [
+    {
+      level: DATA_DEFAULTS_LEVEL,
+      what: `the label ${BACKUP_LABEL.stop}`,
+      isUsedBy: (spec) => usesBackupLabel(spec, BACKUP_LABEL.stop),
+    },
+  ],
   admission: [
     { paths: [...CHOSEN, "advice"], check: checkBackupLabels },
     { paths: WITH_ROLLBACK, verify: ({ spec }, read) => checkNoTargetSecret(read, spec) },
