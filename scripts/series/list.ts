@@ -52,6 +52,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "cluster/identity-storm",
     "cluster/ipv6",
     "cluster/ipvs-features",
+    "cluster/kept-data",
     "cluster/lan-networks",
     "cluster/leader-loss",
     "cluster/manager-life",

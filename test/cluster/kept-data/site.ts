@@ -1,0 +1,99 @@
+/** One client's copy of the story's services in a cluster, with the rows that they have acknowledged. */
+import { execFile } from "node:child_process";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { Cluster } from "../../../scripts/fabric/cluster.js";
+import { BUILD } from "../../../scripts/fabric/programs.js";
+import { localSockets } from "../../../src/model/nodes/local-sockets.js";
+import type { TaskRow } from "../with-cluster.js";
+import { CLIENTS, type Client, type Command, composeText, type Wish } from "./clients.js";
+import { STORY_SERVICES } from "./services.js";
+import { SERVICES, type ServiceName } from "./story.js";
+
+export class Site {
+  /** Says which task has lacked which rows. */
+  readonly losses: string[] = [];
+  readonly #cluster: Cluster;
+  readonly #folder: string;
+  readonly #acknowledged = new Map<ServiceName, Set<string>>(SERVICES.map((name) => [name, new Set()]));
+  #wish: Wish;
+  #rows = 0;
+
+  constructor(cluster: Cluster, stack: string) {
+    this.#cluster = cluster;
+    this.#folder = join(cluster.directory, "projects", stack);
+    this.#wish = { stack, version: 1, replicas: 1 };
+    mkdirSync(this.#folder, { recursive: true });
+  }
+
+  /** Runs the client's commands, and waits until what they have asked for runs. @throws Error when one fails */
+  async change(action: keyof Client, replicas: number = this.#wish.replicas): Promise<void> {
+    const { stack, version } = this.#wish;
+    this.#wish = { stack, replicas, version: version + (action === "update" ? 1 : 0) };
+    writeFileSync(join(this.#folder, "compose.yaml"), composeText(this.#wish));
+    const before = action === "update" || action === "recreate" ? await this.runningTasks() : [];
+    await Promise.all(CLIENTS[stack]![action](this.#wish).map((command) => this.#run(command)));
+    await this.untilRunning(before);
+  }
+
+  /** @param ended the tasks that must have been replaced */
+  async untilRunning(ended: readonly TaskRow[] = []): Promise<void> {
+    await this.#cluster.until(`all replicas of ${this.#wish.stack} run`, async () => {
+      const tasks = await this.runningTasks();
+      const isOld = tasks.some(({ id }) => ended.some((task) => task.id === id));
+      return !isOld && tasks.length === SERVICES.length - 1 + this.#wish.replicas;
+    });
+  }
+
+  async runningTasks(): Promise<readonly (TaskRow & { readonly service: ServiceName })[]> {
+    const tasks = SERVICES.map(async (service) => {
+      const listing = ["service", "ps", `${this.#wish.stack}_${service}`, "--format", "json"];
+      const rows = JSON.parse(await this.#cluster.controlMeanwhile(listing)) as readonly TaskRow[];
+      return rows.filter(isRunning).map((row) => ({ ...row, service }));
+    });
+    return (await Promise.all(tasks)).flat();
+  }
+
+  /** Has each running task store a row, and notes the acknowledged rows that it lacks. */
+  async writeAndRead(after: string): Promise<void> {
+    for (const { id, service, node } of await this.runningTasks()) {
+      const acknowledged = this.#acknowledged.get(service)!;
+      const rows = await this.#addRow(id, service);
+      const lacking = acknowledged.difference(rows);
+      if (lacking.size > 0)
+        this.losses.push(`after ${after}, ${this.#wish.stack}_${service} on ${node} lacks ${[...lacking].join(" ")}`);
+      for (const row of rows) acknowledged.add(row);
+    }
+  }
+
+  /** A server that has just started does not answer yet. @returns all rows that the task has */
+  async #addRow(taskId: string, service: ServiceName): Promise<ReadonlySet<string>> {
+    let text = "";
+    await this.#cluster.until(`${this.#wish.stack}_${service} stores a row`, async () => {
+      const command = STORY_SERVICES[service].addRow(`row${++this.#rows}`);
+      const { status, stdout } = await this.#cluster.outcomeMeanwhile(["exec", taskId, ...command]);
+      text = stdout;
+      return status === 0;
+    });
+    return new Set(text.trim().split("\n"));
+  }
+
+  #run([client, ...words]: Command): Promise<void> {
+    const { engines, socket, hosts } = this.#cluster;
+    const program =
+      client === "docker"
+        ? ["docker", `--host=unix://${localSockets(socket).docker}`]
+        : [process.execPath, join(BUILD, "src/cli/tsctl.cjs"), "-s", socket];
+    const [file, ...args] = engines.command(hosts[0]!, ["env", `--chdir=${this.#folder}`, ...program, ...words]);
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    const env = engines.clientEnvironment(hosts[0]!.name);
+    execFile(file!, args, { env }, (error, stdout, stderr) =>
+      error ? reject(new Error(`${client} ${words.join(" ")} has failed:\n${stderr}${stdout}`)) : resolve(),
+    ).stdin!.end();
+    return promise;
+  }
+}
+
+function isRunning({ currentState, desiredState }: TaskRow): boolean {
+  return currentState === "running" && desiredState === "running";
+}
