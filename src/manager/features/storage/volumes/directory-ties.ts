@@ -6,7 +6,6 @@ import type { Service, Task } from "../../../../api/generated/docker/swarmkit/v1
 import type { ServiceSpec } from "../../../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../../../api/generated/docker/swarmkit/v1/types.js";
 import type { WrittenDirectory } from "../../../../api/generated/tswarm/v1/volume_pins.js";
-import { hasComposeMeaning } from "../../../../model/stacks/compose-meaning.js";
 import { isDisposable } from "../../../../model/volumes/image-volumes.js";
 import { unpinnedBinds } from "../../../../model/volumes/unpinned-data.js";
 import { cleanPath, directoryOf, systemPathReason } from "../../../../model/volumes/volume-directories.js";
@@ -46,9 +45,9 @@ export const DIRECTORIES = new Records<ServiceDirectories>(
   (record) => record.serviceName,
 );
 
-/** Lists the paths of the host that can tie a service. A project of `tsctl up` pins its paths itself. */
+/** Lists the paths of the host that can tie a service. */
 export function tiePaths(serviceId: string, spec: ServiceSpec | undefined): readonly string[] {
-  if (spec?.mode?.$case !== "replicated" || hasComposeMeaning(spec.annotations?.labels)) return [];
+  if (spec?.mode?.$case !== "replicated") return [];
   return unpinnedBinds(spec).flatMap((mount) => {
     const use = unpinnedUse(slotUser(serviceId, spec, 1), mount);
     const path = use?.kind === "local" && !use.isPerSlot ? directoryOf(use.name) : undefined;
