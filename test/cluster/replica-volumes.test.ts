@@ -92,6 +92,24 @@ test("a database keeps its rows through an update, a move and its removal", asyn
   t.is(await tsctl(t, `exec ledger cat ${PGDATA}/rows`), "row\n");
 });
 
+test("the data of a database that is renamed is named by the deployment and by why", async (t) => {
+  const path = join(cluster.directory, "renamed.yaml");
+  const deploy = (name: string) => {
+    const service = { image: "tswarm.internal/postgres:1", deploy: { update_config: { monitor: "1s" } } };
+    writeFileSync(path, JSON.stringify({ services: { [name]: service } }));
+    return cluster.outcomeMeanwhile(["stack", "deploy", "--prune", "--verify", "0s", "-c", path, "blog"]);
+  };
+  t.like(await deploy("db"), { status: 0 });
+  const { name } = await pinnedVolume("blog_db");
+  const { stderr } = await deploy("pg");
+  t.regex(stderr.replace(/\s+/g, " "), new RegExp(`blog_pg does not get the data of blog_db.* volume ${name}`));
+  const isReported = async (): Promise<boolean> => {
+    const { stdout } = await cluster.outcomeMeanwhile(["why", "blog", "--format", "json"]);
+    return stdout.includes("volume-left-behind") && stdout.includes(name);
+  };
+  await t.notThrowsAsync(cluster.until("why reports the volume", isReported));
+});
+
 test("a database whose image has no VOLUME keeps its rows", async (t) => {
   await tsctl(t, "service create --name orders --update-monitor 1s --image tswarm.internal/mysql:1");
   await tsctl(t, "exec orders sh -c 'echo row >/var/lib/mysql/rows'");

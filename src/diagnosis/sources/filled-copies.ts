@@ -12,7 +12,7 @@ export const FILLED_COPIES: Source<FilledCopies> = {
     if (!pins) return undefined;
     const hasProject = (await services).some(({ spec }) => hasComposeMeaning(spec?.annotations?.labels));
     if (pins.pins.length === 0 && !hasProject) return NO_COPIES;
-    return unlessFailed(findFilledCopies(connection, await nodes, timeoutMs));
+    return unlessFailed(findFilledCopies(connection, await nodes, pins.pins, timeoutMs));
   },
   forViewer: whole,
   topic: "the copies of volumes",

@@ -12,7 +12,7 @@ import { isUnfinished } from "../../model/updates/last-converged.js";
 import { directoryOf, hostPathOf, overlaps } from "../../model/volumes/volume-directories.js";
 import { isPutAside } from "../../model/volumes/volume-needs.js";
 import {
-  namesVolumes,
+  mayHaveVolumes,
   PER_NODE,
   slotUser,
   tasksAtOnce,
@@ -139,8 +139,7 @@ function unnamedVolume(volume: VolumeCase, nowMs: number): UnusedData | undefine
   const wasUsed = !pin || pin.serviceIds.length + pin.spreadServices.length > 0;
   if (stack === undefined || !wasUsed || isBeingDeployed(snapshot, stack)) return undefined;
   const recent = all.filter(
-    ({ meta, spec }) =>
-      nowMs - timestampMs(meta?.createdAt) < NEW_SERVICE_MS && namesVolumes(spec?.task, spec?.annotations),
+    ({ meta, spec }) => nowMs - timestampMs(meta?.createdAt) < NEW_SERVICE_MS && mayHaveVolumes(spec),
   );
   if (all.some((service) => stackOf(service) === stack)) {
     const services = recent.filter((service) => stackOf(service) === stack);

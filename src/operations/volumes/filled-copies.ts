@@ -1,8 +1,11 @@
 /** Asks the nodes which copies of volumes hold files. */
+
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { type KeptVolume, type NodeVolume, VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
+import { ANONYMOUS_NAME } from "../../model/volumes/unpinned-data.js";
 import { directoryOf } from "../../model/volumes/volume-directories.js";
 import { volumeKind } from "../../model/volumes/volume-use.js";
 import type { Connection } from "../connection.js";
@@ -36,10 +39,14 @@ export interface FilledCopies {
 
 export const NO_COPIES: FilledCopies = { copies: [], unsureNodeIds: [], names: [] };
 
-/** @throws ClientError when the manager cannot ask any node */
+/**
+ * @param pins they tell which anonymous volumes are a replica's own. The nodes look into no anonymous volume.
+ * @throws ClientError when the manager cannot ask any node
+ */
 export async function findFilledCopies(
   connection: Connection,
   nodes: readonly Node[],
+  pins: readonly VolumePin[],
   timeoutMs?: number,
 ): Promise<FilledCopies> {
   const replies = await askEachNode(
@@ -55,13 +62,17 @@ export async function findFilledCopies(
     .toSorted((a, b) => a.location.nodeId.localeCompare(b.location.nodeId))
     .flatMap((reply) => ("answer" in reply ? reply.answer.volumes.map((one) => ({ ...one, ...reply.location })) : []));
   const kept = volumes.flatMap(({ name, nodeId, node, kept }) => (kept ? { ...kept, name, nodeId, node } : []));
-  const filled = volumes.filter((volume) => volume.hasFiles && volumeKind(volume) === "local");
+  const own = new Map(pins.filter(({ name }) => ANONYMOUS_NAME.test(name)).map((pin) => [pin.name, pin]));
+  const filled = volumes.filter(
+    (volume) => (volume.hasFiles ?? own.get(volume.name)?.hasData) && volumeKind(volume) === "local",
+  );
   const shared = await sharedDirectories(connection, filled, timeoutMs);
   return {
     ...(kept.length > 0 && { kept }),
     copies: filled.map((copy) => {
       const { name, nodeId, node, labels } = copy;
-      return { name, nodeId, node, stack: labels[STACK_LABEL], ...(shared.has(copy) && { mayBeShared: true }) };
+      const stack = labels[STACK_LABEL] ?? own.get(name)?.stack;
+      return { name, nodeId, node, stack, ...(shared.has(copy) && { mayBeShared: true }) };
     }),
     unsureNodeIds: replies.flatMap((reply) =>
       "answer" in reply && !reply.answer.problem ? [] : reply.location.nodeId,

@@ -24,8 +24,11 @@ export interface LeftVolume {
 
 /** @returns undefined when the cluster cannot tell, which stops no command */
 export function observeVolumes(connection: Connection): Promise<ObservedVolumes | undefined> {
-  const copies = listNodes(connection).then((nodes) => findFilledCopies(connection, nodes, TIMEOUT_MS));
-  return unlessFailed(Promise.all([copies, listPins(connection)]).then(([found, pins]) => ({ ...found, pins })));
+  const observe = async (): Promise<ObservedVolumes> => {
+    const [nodes, pins] = await Promise.all([listNodes(connection), listPins(connection)]);
+    return { ...(await findFilledCopies(connection, nodes, pins.pins, TIMEOUT_MS)), pins };
+  };
+  return unlessFailed(observe());
 }
 
 /** A volume on a node that does not answer counts if a task has run on it. */

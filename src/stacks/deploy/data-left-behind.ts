@@ -1,13 +1,15 @@
 /** Warns of volumes whose data no service mounts after a deployment, because their service or its mounts change. */
+
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { type Mount, Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { mountAt } from "../../model/stacks/project-files.js";
 import { serverVolumes } from "../../model/volumes/database-servers.js";
-import { unpinnedBinds } from "../../model/volumes/unpinned-data.js";
+import { keepsDatabase, replicaOf } from "../../model/volumes/replica-volumes.js";
+import { ANONYMOUS_NAME, unpinnedBinds } from "../../model/volumes/unpinned-data.js";
 import { cleanPath, overlaps } from "../../model/volumes/volume-directories.js";
 import { isPutAside } from "../../model/volumes/volume-needs.js";
-import { slotUser, volumeBinding, volumeUses } from "../../model/volumes/volume-use.js";
+import { mayHaveVolumes, slotUser, volumeBinding, volumeUses } from "../../model/volumes/volume-use.js";
 import { mountsOf } from "../../model/workload.js";
 import type { Connection } from "../../operations/connection.js";
 import { nodesText } from "../../operations/volumes/filled-copies.js";
@@ -39,8 +41,10 @@ export async function leftData(
 ): Promise<LeftData> {
   const leaving = live.services.filter(({ id }) => plan.orphans.some((one) => one.id === id));
   const isFirst = !live.services.some((service) => stackOf(service) === plan.stack);
-  const specs = isFirst ? plan.services.map(({ wanted }) => wanted.spec) : leaving.map(({ spec }) => spec);
-  const facts = specs.some((spec) => replicaVolumes(spec).length > 0) && (await observeVolumes(connection));
+  const hasVolumes = isFirst
+    ? plan.services.some(({ wanted }) => replicaVolumes(wanted.spec).length > 0)
+    : leaving.some(({ spec }) => mayHaveVolumes(spec));
+  const facts = hasVolumes && (await observeVolumes(connection));
   if (!facts) return NOTHING;
   const kept = new Set(plan.services.flatMap(({ wanted }) => replicaVolumes(wanted.spec)).map(({ name }) => name));
   if (isFirst) return { warnings: leftByFormerServices(plan, kept, facts), notes: [] };
@@ -111,8 +115,9 @@ function leftByFormerServices(plan: StackPlan, kept: ReadonlySet<string>, facts:
   // The leader warns of these itself, since their service is deployed again.
   const known = pins.filter(({ spreadServices }) => spreadServices.some((name) => services.has(name)));
   const named = new Set([...kept, ...uses.map(({ volume }) => volume), ...known.map(({ name }) => name)]);
+  // A replica gets its anonymous volume back, although no specification names it.
   const copies = facts.copies.filter(
-    ({ stack, name }) => stack === plan.stack && !named.has(name) && !isPutAside(name),
+    ({ stack, name }) => stack === plan.stack && !named.has(name) && !isPutAside(name) && !ANONYMOUS_NAME.test(name),
   );
   return [...Map.groupBy(copies, ({ name }) => name)].map(
     ([name, own]) => `no service mounts volume ${name} of this stack any more; its data stays on ${nodesText(own)}`,
@@ -122,7 +127,11 @@ function leftByFormerServices(plan: StackPlan, kept: ReadonlySet<string>, facts:
 /** Finds a new service that has another volume at the place of this one. */
 function newServiceOf({ spec }: Service, volume: string, services: readonly ServicePlan[]): ServicePlan | undefined {
   const target = replicaVolumes(spec).find(({ name }) => name === volume)?.target;
-  return services.find(({ live, wanted }) => !live && replicaVolumes(wanted.spec).some((use) => use.target === target));
+  const takesItsPlace = (next: ServiceSpec): boolean =>
+    target === undefined
+      ? [spec, next].every((one) => keepsDatabase(replicaOf(one)))
+      : replicaVolumes(next).some((use) => use.target === target);
+  return services.find(({ live, wanted }) => !live && takesItsPlace(wanted.spec));
 }
 
 function isSameDatabase(old: ServiceSpec | undefined, newService: ServiceSpec, volume: string): boolean {

@@ -8,8 +8,8 @@ export type Command = readonly ["tsctl" | "docker", ...string[]];
 export interface Wish {
   readonly stack: string;
   readonly version: number;
-  /** The replicas of the service "uploads". */
-  readonly replicas: number;
+  /** The replicas of the service "uploads", once it has been scaled. */
+  readonly replicas: number | undefined;
 }
 
 export type Client = Readonly<Record<"create" | "update" | "recreate" | "scale", (wish: Wish) => readonly Command[]>>;
@@ -26,7 +26,7 @@ export function composeText(wish: Wish): string {
   const services = SERVICES.map((name) => {
     const { image, mount } = STORY_SERVICES[name];
     const volumes = [mount(hostFolder(wish.stack)) ?? []].flat().map(({ source, target }) => `${source}:${target}`);
-    const deploy = name === "uploads" && wish.replicas > 1 ? { deploy: { replicas: wish.replicas } } : {};
+    const deploy = name === "uploads" && wish.replicas ? { deploy: { replicas: wish.replicas } } : {};
     return [name, { image, environment: environmentOf(name, wish), volumes, ...deploy }];
   });
   return JSON.stringify({ version: "3.8", services: Object.fromEntries(services), volumes: { uploads: {} } });

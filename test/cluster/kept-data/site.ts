@@ -22,12 +22,12 @@ export class Site {
   constructor(cluster: Cluster, stack: string) {
     this.#cluster = cluster;
     this.#folder = join(cluster.directory, "projects", stack);
-    this.#wish = { stack, version: 1, replicas: 1 };
+    this.#wish = { stack, version: 1, replicas: undefined };
     mkdirSync(this.#folder, { recursive: true });
   }
 
   /** Runs the client's commands, and waits until what they have asked for runs. @throws Error when one fails */
-  async change(action: keyof Client, replicas: number = this.#wish.replicas): Promise<void> {
+  async change(action: keyof Client, replicas: number | undefined = this.#wish.replicas): Promise<void> {
     const { stack, version } = this.#wish;
     this.#wish = { stack, replicas, version: version + (action === "update" ? 1 : 0) };
     writeFileSync(join(this.#folder, "compose.yaml"), composeText(this.#wish));
@@ -41,7 +41,7 @@ export class Site {
     await this.#cluster.until(`all replicas of ${this.#wish.stack} run`, async () => {
       const tasks = await this.runningTasks();
       const isOld = tasks.some(({ id }) => ended.some((task) => task.id === id));
-      return !isOld && tasks.length === SERVICES.length - 1 + this.#wish.replicas;
+      return !isOld && tasks.length === SERVICES.length - 1 + (this.#wish.replicas ?? 1);
     });
   }
 

@@ -155,6 +155,27 @@ test("each replica of a database has its own volume, also after it was scaled aw
   t.deepEqual(world.running("db").flatMap(namesOf).sort(), [hex(1), hex(2)]);
 });
 
+for (const [what, draft] of [
+  ["an anonymous volume", DATABASE],
+  [
+    "the volume that up has named",
+    { ...DATABASE, ...PROJECT, volumes: [{ type: MountType.VOLUME, source: "db.1--data", target: PGDATA }] },
+  ],
+] as const) {
+  test(`a database with its data in ${what} gets no empty replicas, unless they replicate`, async (t) => {
+    const world = await worldOf(t);
+    await world.write("db", draft);
+    if (draft === DATABASE) await write(world, PGDATA);
+    const scaled: SpecDraft = { ...draft, replicas: 2 };
+    const message = /^service db cannot have 2 replicas, because the added ones would start with empty databases/;
+    await t.throwsAsync(world.write("db", scaled), { message });
+    for (const replicas of [0, 1]) await world.write("db", { ...draft, replicas });
+    await world.write("db", { ...scaled, labels: { ...scaled.labels, "tswarm.at-most-one": "false" } });
+    await world.pass(1000);
+    t.is(world.running("db").length, 2);
+  });
+}
+
 test("a database with start-first stops first before its volume is known", async (t) => {
   const world = await worldOf(t);
   const update = { order: Order.START_FIRST };

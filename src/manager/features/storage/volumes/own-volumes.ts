@@ -2,8 +2,10 @@
  * Records the anonymous volumes that have become a replica's own, and gives them to its later tasks. Such a volume keeps
  * its name, so no file is moved and no task restarts. It is the replica's for as long as it has a pin.
  */
+
 import type { Service, Task } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../../api/generated/docker/swarmkit/v1/types.js";
+import { stackOf } from "../../../../model/labels/stack-labels.js";
 import { KEEPS_VOLUMES_LABEL, OWN_VOLUMES_LABEL } from "../../../../model/labels/task-label.js";
 import {
   hasOtherUse,
@@ -111,7 +113,7 @@ export function adoptOwnVolumes(tx: RecordWriter, taskId: string): void {
   if (found.length === 0) return;
   for (const [, name] of found) {
     const pin = pinnedTo(PINS.get(tx, name) ?? newPin(name), tx, task.nodeId);
-    PINS.put(tx, { ...pin, hasData: true, serviceIds: including(pin.serviceIds, service.id) });
+    PINS.put(tx, { ...pin, hasData: true, serviceIds: including(pin.serviceIds, service.id), stack: stackOf(service) });
   }
   tx.update("task", withLabels(task, ownLabel({ ...own, ...Object.fromEntries(found) })));
 }

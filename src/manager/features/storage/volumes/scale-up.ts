@@ -3,14 +3,18 @@ import type { Service } from "../../../../api/generated/docker/swarmkit/v1/objec
 import type { ServiceSpec } from "../../../../api/generated/docker/swarmkit/v1/specs.js";
 import { PortConfig_PublishMode as PublishMode } from "../../../../api/generated/docker/swarmkit/v1/types.js";
 import { counted } from "../../../../model/text/format.js";
+import { serverVolumes } from "../../../../model/volumes/database-servers.js";
 import { IMAGE_VOLUME_LABEL } from "../../../../model/volumes/image-volumes.js";
-import { serverMounts } from "../../../../model/volumes/server-mounts.js";
+import { ownVolumesOf } from "../../../../model/volumes/replica-volumes.js";
+import { AT_MOST_ONE_LABEL, replicates, serverMounts } from "../../../../model/volumes/server-mounts.js";
 import { directoryOf } from "../../../../model/volumes/volume-directories.js";
+import { isPerNode } from "../../../../model/volumes/volume-scope.js";
 import {
   PER_NODE,
   slotUser,
   tasksAtOnce,
   VOLUME_SCOPE_LABEL,
+  type VolumeUser,
   volumeBinding,
   volumeUses,
 } from "../../../../model/volumes/volume-use.js";
@@ -22,6 +26,7 @@ import { mayBeginDefault } from "../../../derived-defaults.js";
 import type { RecordWriter } from "../../../resource-records.js";
 import { writtenBy } from "./directory-ties.js";
 import type { Survey, Surveyor } from "./node-survey.js";
+import { replicaUser } from "./own-volumes.js";
 import { including, PINS } from "./records.js";
 import { isTiedTo } from "./volume-users.js";
 
@@ -43,6 +48,7 @@ export async function admitScaleUp(
 
 /** Refuses replicas that could not all run beside the service's files. @throws StatusError */
 export function checkScaleUp(change: Change, survey: Survey, read: StoreReader): void {
+  refuseEmptyServers(change, read);
   const { spec, stored } = change;
   const obstacle = obstacleOf(spec);
   if (!stored || obstacle === undefined || obstacleOf(stored.spec) !== undefined) return;
@@ -60,6 +66,35 @@ export function checkScaleUp(change: Change, survey: Survey, read: StoreReader):
     `service ${serviceName(stored)} cannot have ${tasksAtOnce(spec)} replicas, because ${obstacle}; ` +
       `${place.what} has files on node ${nodeNameOf(read, place.nodeId)}, and replicas on other nodes would not see them; ` +
       `to give each node its own copy, add the label ${VOLUME_SCOPE_LABEL}=${PER_NODE}`,
+  );
+}
+
+/** A database whose replicas each get a volume unasked would answer under one name with different data. @throws StatusError */
+function refuseEmptyServers({ spec, stored }: Change, read: StoreReader): void {
+  const replicas = tasksAtOnce(spec) ?? 0;
+  if (
+    !stored ||
+    replicas <= 1 ||
+    (tasksAtOnce(stored.spec) ?? 0) > 1 ||
+    replicates(spec) ||
+    isPerNode(spec.annotations?.labels)
+  )
+    return;
+  const [first, second] = [1, 2].map((slot) => replicaUser(read, { id: stored.id, spec }, slot)) as [
+    VolumeUser,
+    VolumeUser,
+  ];
+  const served = serverVolumes(first).find(({ name, target, database }) => {
+    const isDerived = Object.hasOwn(ownVolumesOf(first), target) || Object.hasOwn(ownVolumesOf(second), target);
+    return (
+      database && isDerived && PINS.get(read, name)?.hasData && !PINS.get(read, ownVolumesOf(second)[target] ?? "")
+    );
+  });
+  if (!served) return;
+  throw failedPrecondition(
+    `service ${serviceName(stored)} cannot have ${replicas} replicas, because the added ones would start with empty databases; ` +
+      `only the first replica has the data in ${served.target}; ` +
+      `if the replicas copy their data between each other, add the label ${AT_MOST_ONE_LABEL}=false`,
   );
 }
 

@@ -3,6 +3,7 @@
 import type { Service } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import { VolumeCopy_Kind as CopyKind } from "../../../../api/generated/tswarm/v1/volume_pins.js";
 import { isOneCopy, serverVolumes } from "../../../../model/volumes/database-servers.js";
+import { replicaOf, volumesBesideFirst } from "../../../../model/volumes/replica-volumes.js";
 import { directoryOf } from "../../../../model/volumes/volume-directories.js";
 import {
   AT_MOST_ONE_LABEL,
@@ -47,9 +48,10 @@ function orderWarning(service: Service, served: string | undefined, read: StoreR
 
 function surplusWarning({ id, spec }: Service): string | undefined {
   const replicas = tasksAtOnce(spec) ?? 0;
-  const volume = serverVolumes(slotUser(id, spec, 1)).find(
-    (one) => runsOneServer(one, spec) || (!one.isPerSlot && isOneCopy(one, spec)),
-  );
+  const ofEachReplica = volumesBesideFirst(replicaOf(spec), 2);
+  const volume = serverVolumes(slotUser(id, spec, 1))
+    .filter(({ target }) => !Object.hasOwn(ofEachReplica, target))
+    .find((one) => runsOneServer(one, spec) || (!one.isPerSlot && isOneCopy(one, spec)));
   if (replicas < 2 || !volume) return undefined;
   return (
     `the service will not reach ${replicas} replicas, because only one replica at a time may use volume ${directoryOf(volume.name) ?? volume.name}; ` +
