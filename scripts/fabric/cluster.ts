@@ -33,7 +33,7 @@ import {
 } from "./control-client.js";
 import { HostEngines } from "./host-engines.js";
 import { type Block, type FabricHost, HostFabric, type Undo } from "./host-fabric.js";
-import { childRunning, killIfThere, taskProcesses } from "./host-processes.js";
+import { childRunning, killIfThere, killTaskCgroups, taskProcesses } from "./host-processes.js";
 import { NodeClient } from "./node-client.js";
 import { type PollOptions, until } from "./poll.js";
 import { BUILD, DAEMON, programsOf } from "./programs.js";
@@ -440,14 +440,18 @@ export class Cluster {
   async #end(name: string): Promise<void> {
     const { process: daemon, stateDir } = this.#daemon(name);
     const isRunning = daemon.exitCode === null && daemon.signalCode === null;
-    const kills = setInterval(() => void this.engines.killTasks(name), KILL_INTERVAL_MS);
-    if (isRunning && this.nodeId(name) !== "")
-      await new NodeClient(this.nodeSocketOf(name)).leave(true).catch(() => {});
+    const nodeId = this.nodeId(name);
+    const killTasks = (): Promise<unknown> => {
+      killTaskCgroups(nodeId);
+      return this.engines.killTasks(name);
+    };
+    const kills = setInterval(() => void killTasks(), KILL_INTERVAL_MS);
+    if (isRunning && nodeId !== "") await new NodeClient(this.nodeSocketOf(name)).leave(true).catch(() => {});
     clearInterval(kills);
     await this.stopDaemon(name);
     await this.engines.settled();
     if (readdirSync(stateDir).every((entry) => entry === "tswarmd.pid")) return;
-    await within(KILL_INTERVAL_MS, this.engines.killTasks(name));
+    await within(KILL_INTERVAL_MS, killTasks());
     this.leave(name);
   }
 

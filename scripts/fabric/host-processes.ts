@@ -8,6 +8,14 @@ export function taskProcesses(nodeId: string, stateDir: string): readonly number
     .map(Number);
 }
 
+/** Kills the processes in the cgroups of a node's tasks, so that nothing waits for their grace periods. */
+export function killTaskCgroups(nodeId: string): void {
+  const pids = readdirSync("/proc")
+    .filter((entry) => /^\d+$/.test(entry))
+    .map(Number);
+  for (const pid of pids) if (procText(pid, "cgroup").includes(`/tswarm/${nodeId.slice(0, 8)}/`)) killIfThere(pid);
+}
+
 /** Kills a process, which may have ended already, for example together with another one that was killed. */
 export function killIfThere(pid: number, signal: NodeJS.Signals = "SIGKILL"): void {
   try {
