@@ -17,7 +17,8 @@ export function algorithmTests(declare: Declare, driver: DriverUnderTest, cast: 
     for (const source of sources) client.carry(`${source}/${cast.prefixLength}`);
     const backends = async () => {
       const opened = await Promise.all(sources.map((source) => Conversation.open(client, VIP, 80, source)));
-      for (const conversation of opened) conversation.close();
+      // A FIN that is repeated after its backend's removal leaves a tracked connection, whose deletion would count as a change below.
+      await Promise.all(opened.map((conversation) => conversation.end()));
       return opened.map(({ greeting }) => greeting.by);
     };
     shop.apply(service(WEB, SOURCE_HASH));

@@ -92,6 +92,11 @@ export class Conversation {
     this.#socket.destroy();
   }
 
+  /** Closes the connection and waits until the server has done so too. No packet of it follows, as a repeated FIN can after {@link close}. */
+  async end(): Promise<void> {
+    await within(once(this.#socket.end(), "close"), "the end of a connection", () => this.#socket.destroy());
+  }
+
   async #line(): Promise<string> {
     for (;;) {
       const end = this.#buffer.indexOf("\n");
