@@ -1,4 +1,4 @@
-/** Gives the container of one task the files of its project. See docs/design/project-files.md. */
+/** Gives the container of one task the files of its project. See docs/design/deployments.md. */
 
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";

@@ -1,6 +1,7 @@
 /**
  * Packs files of a project into parts that each fit into a secret. The same files always give the same parts. A hash of
- * its path decides which part has a piece of a file, so an edit leaves the other parts as they are. The module is pure.
+ * its path decides which part has a piece of a file, so an edit leaves the other parts as they are. Nothing is compressed,
+ * because a teammate's version of Node.js could produce other bytes, which would replace tasks. The module is pure.
  */
 import { createHash } from "node:crypto";
 import { isInnerPath } from "./project-files.js";

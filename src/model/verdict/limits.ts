@@ -1,4 +1,4 @@
-/** The times and the counts that the judge allows a version. docs/reference/releases.md shows them to users. */
+/** The times and the counts that the judge allows a version. docs/reference/stacks.md shows some of them to users. */
 import { REQUEST_HOLD_MS } from "../ingress/request-hold.js";
 
 export const LIMITS = {

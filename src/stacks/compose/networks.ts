@@ -31,7 +31,7 @@ export class Networks {
   readonly #notes: ComposeWarnings;
   /** The keys of the stack's own networks that services use. */
   readonly #used = new Set<string>();
-  /** The keys of the networks that stand for `network_mode: none`. */
+  /** The keys of the internal networks that stand for `network_mode: none`. Every node can run those, also one of Docker's. */
   readonly #isolated: string[] = [];
   /** The names that the files give, by those in the cluster. */
   readonly #written = new Map<string, string>();

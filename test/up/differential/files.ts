@@ -1,6 +1,6 @@
 /**
  * Draws whole projects: overrides, `include`, `extends`, profiles, anchors, `!reset` and `!override`.
- * It leaves out what docs/reference/compose-differences.md lists under "Differences from Compose".
+ * It leaves out what docs/reference/compose.md lists under "Differences from Compose".
  */
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are variables of Compose files
 import { posix } from "node:path";

@@ -13,6 +13,7 @@ const MAX_HOSTS = 3;
 const MAX_SCOPE = 64;
 /** It stands for the asterisk of a wildcard. */
 const ANY_NAME = "tswarm-check";
+/** Of a route's own request headers, a check sends only these, because others may hold credentials. */
 const FORWARDED = /^(?:host|x-forwarded-(?:host|port|prefix|proto|scheme|ssl))$/;
 
 type RoutesByHost = ReadonlyMap<string, readonly ProxyRoute[]>;

@@ -1,4 +1,4 @@
-/** A replica of `tsctl up` that writes to a volume keeps its host name: see docs/design/compose.md. */
+/** A replica of `tsctl up` that writes to a volume keeps its host name: see src/model/stacks/kept-hostname.ts. */
 import type { Service, Task } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import { stackOf } from "../../../../model/labels/stack-labels.js";
 import { HOSTNAME_LABEL } from "../../../../model/labels/task-label.js";

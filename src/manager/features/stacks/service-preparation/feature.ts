@@ -1,4 +1,4 @@
-/** Prepares a service before it is written, for handovers, takeovers and `tsctl pull`. See docs/design/compose.md. */
+/** Prepares a service before it is written, for handovers, takeovers and `tsctl pull`. See docs/design/deployments.md. */
 import {
   type PrepareSuccessorRequest,
   type SuccessorProgress,

@@ -1,4 +1,7 @@
-/** Asks the scheduler where a planned service would run, and has those nodes pull its images. It stores nothing. */
+/**
+ * Asks the scheduler where a planned service would run, and has those nodes pull its images. It stores and reserves
+ * nothing, so a service that no volume ties to a node may start on another one, and pull there.
+ */
 
 import { type Node, Service, type Task } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import { ImageLookUpService } from "../../../../api/generated/tswarm/v1/image_look_up.js";
