@@ -1,4 +1,7 @@
-/** Bundles each program and worker thread into one file of build/bundles, with a source map. See docs/design/startup.md. */
+/**
+ * Bundles each program and worker thread into one file of build/bundles, with a source map. Loading hundreds of modules
+ * would take longer than everything else that a program does at its start.
+ */
 
 import { rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";

@@ -1,5 +1,5 @@
 // npm's "preinstall" and "prepare". In the sources, this builds everything. For an installation from a repository, npm makes a temporary clone, has
-// a second npm install its dependencies, and calls "prepare" once more, which builds only what is installed. See docs/design/packages.md.
+// a second npm install its dependencies, and calls "prepare" once more, which builds only what is installed.
 import { spawnSync } from "node:child_process";
 import { lstatSync, mkdirSync, readFileSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";

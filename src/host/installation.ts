@@ -1,6 +1,6 @@
 /**
  * Finds the files of this installation. Code that runs in a bundle cannot find them relative to its own module, because the bundle is in another
- * directory (see docs/design/startup.md).
+ * directory.
  */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";

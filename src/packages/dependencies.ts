@@ -1,6 +1,7 @@
 /**
  * Gets the third-party parts of a package: Node and the npm modules for Linux. The user's npm downloads them, so that its registry, proxy and cache
- * apply, and it verifies each against the recipe's checksum.
+ * apply, and it verifies each against the recipe's checksum. The modules of this installation are not copied, because
+ * `npm install -g` ignores the lock file, and installs the bindings for the user's own system.
  */
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,7 @@
-/** Makes a package of any format from a build. The same build gives the same bytes. */
+/**
+ * Makes a package of any format from a build. The same build gives the same bytes. The formats are written here, in
+ * memory, because tsctl makes packages on laptops that have no root, and neither dpkg nor rpm.
+ */
 import { type Compression, gzip } from "./compress.js";
 import { writeDeb } from "./deb.js";
 import type { Dependencies } from "./dependencies.js";

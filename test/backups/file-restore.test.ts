@@ -1,4 +1,4 @@
-/** Runs "Backup and restore" of docs/raft.md with autolock, on a host with another address, and with wrong input. Needs root. */
+/** Runs "Backup and restore" of docs/cluster.md with autolock, on a host with another address, and with wrong input. Needs root. */
 import { execFileSync, spawnSync } from "node:child_process";
 import { lstatSync, readFileSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";

@@ -5,7 +5,7 @@ import { commandsFrom } from "../../scripts/manual/tsctl-commands.js";
 import { translateDockerArguments } from "../../src/cli/docker-compatibility.js";
 import { buildProgram } from "../../src/cli/program.js";
 import { splitWords } from "../../src/model/text/split-words.js";
-import { examplesOf, missingWords } from "../guides/examples.js";
+import { examplesOf, guideOf, missingWords } from "../guides/examples.js";
 import { type PlannedExample, planOf } from "../guides/walkthrough.js";
 import { SKIPPED_GUIDES, WALKTHROUGHS } from "../guides/walkthroughs/all.js";
 import { projectFiles, sourceText } from "../sources.js";
@@ -39,7 +39,12 @@ function usageError(args: string): Promise<UsageError | undefined> {
 }
 
 test("every example of every guide is run, or is listed with the test that covers it", (t) => {
-  t.deepEqual(Object.keys({ ...WALKTHROUGHS, ...SKIPPED_GUIDES }).sort(), [...GUIDES].sort());
+  const names = Object.keys({ ...WALKTHROUGHS, ...SKIPPED_GUIDES });
+  t.deepEqual([...new Set(names.map(guideOf))].sort(), [...GUIDES].sort());
+  for (const guide of GUIDES) {
+    const parts = names.filter((name) => guideOf(name) === guide);
+    t.is(parts.flatMap(examplesOf).length, examplesOf(guide).length, `a chapter of ${guide} has no walkthrough`);
+  }
   const examples: readonly PlannedExample[] = [
     ...Object.entries(WALKTHROUGHS).flatMap(([guide, walkthrough]) => planOf(guide, walkthrough)),
     ...Object.entries(SKIPPED_GUIDES).flatMap(([guide, skip]) => examplesOf(guide).map((one) => ({ ...one, skip }))),
@@ -81,7 +86,9 @@ test("the guides deploy with up, and change a project in its file, so that a rea
 });
 
 test("a step without its example, a file without a step, and outdated output are noticed", (t) => {
-  t.throws(() => planOf("failover", { managers: 1, steps: [{ at: "no such text" }] }), { message: /has no example/ });
+  t.throws(() => planOf("cluster#Failover", { managers: 1, steps: [{ at: "no such text" }] }), {
+    message: /has no example/,
+  });
   t.throws(() => planOf("stacks", { managers: 1, steps: [] }), { message: /no step uses this block/ });
   t.deepEqual(missingWords("NAME AGE\nweb.1 on host2 2 days", "NAME SINCE\nweb.3 on host1 1 second"), ["AGE"]);
 });

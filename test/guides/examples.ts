@@ -14,9 +14,20 @@ export interface Example {
 
 const PROMPT = /^(?:(host\d)#|([\w@]*)\$) /;
 
-/** Every line of an sh block is a command. In a block without a language, commands follow a prompt. */
-export function examplesOf(guide: string): readonly Example[] {
-  return [...chapters(`docs/${guide}.md`)].flatMap(([chapter, text]) =>
+/** Returns the guide of a name such as "stacks", or such as "cluster#Failover", which stands for one chapter. */
+export function guideOf(name: string): string {
+  return name.split("#")[0]!;
+}
+
+/**
+ * Every line of an sh block is a command. In a block without a language, commands follow a prompt.
+ * @param name a guide, or GUIDE#CHAPTER
+ */
+export function examplesOf(name: string): readonly Example[] {
+  const guide = guideOf(name);
+  const all = [...chapters(`docs/${guide}.md`)];
+  const chosen = all.filter(([chapter]) => name === guide || name === `${guide}#${chapter}`);
+  return chosen.flatMap(([chapter, text]) =>
     [...text.matchAll(/^ *```(\w*)\n(.*?)\n *```$/gms)].flatMap(([, language = "", block = ""]) =>
       readBlock(language, block).map((example) => ({ chapter, ...example })),
     ),

@@ -67,9 +67,9 @@ export function planOf(guide: string, { steps, skippedChapters = {} }: Walkthrou
     return left[0] && example.text.includes(left[0].at) ? { ...example, ...left.shift() } : example;
   });
   const stale = left[0]?.at ?? Object.keys(skippedChapters).find((title) => !plan.some((one) => one.chapter === title));
-  if (stale) throw new Error(`docs/${guide}.md has no example for the step "${stale}"`);
+  if (stale) throw new Error(`the guide ${guide} has no example for the step "${stale}"`);
   const unused = plan.find(({ kind, file, printedBy, skip }) => kind === "file" && !(file || printedBy || skip));
-  if (unused) throw new Error(`no step uses this block of docs/${guide}.md:\n${unused.text}`);
+  if (unused) throw new Error(`no step uses this block of the guide ${guide}:\n${unused.text}`);
   return plan;
 }
 

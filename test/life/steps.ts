@@ -1,4 +1,4 @@
-/** Plays the steps of a working life, as docs/maintenance.md and docs/replication.md tell an operator to. Each ends when the cluster is whole again. */
+/** Plays the steps of a working life, as docs/cluster.md and docs/replication.md tell an operator to. Each ends when the cluster is whole again. */
 import { setTimeout as wait } from "node:timers/promises";
 import { until } from "../../scripts/fabric/poll.js";
 import { type SshHost, shutDown } from "../packaging/ssh-hosts.js";

@@ -1,6 +1,7 @@
 /**
  * A client of the Docker Engine API on its Unix socket. It supports requests with JSON answers, answers that are read as a stream, and
  * connections that are taken over. Each request has a timeout, and each answer that is held in memory a maximum size.
+ * dockerode, the usual package, would add an SSH client and a second protobuf library.
  */
 
 import { Agent, type ClientRequest, type IncomingMessage, request as openRequest } from "node:http";

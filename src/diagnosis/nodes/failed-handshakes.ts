@@ -7,7 +7,7 @@ import type { Problem } from "../problem.js";
 import { hostOf, onHost } from "../wording.js";
 import { expiryNote } from "./expired-nodes.js";
 
-const WAY_BACK = 'see "A root that fails handshakes" in docs/reference/node-certificates.md';
+const WAY_BACK = 'see "A root that fails handshakes" in docs/reference/cluster.md';
 
 /** @returns what replaces the usual cause and command of a node that is away; nothing unless its handshakes fail */
 export function handshakeCause(node: Node, nowMs: number): Partial<Problem> {

@@ -1,6 +1,6 @@
 /**
  * Decides which addresses a new task may share with older tasks of its slot, and which task has such an address in the
- * end. The module is pure; docs/design/address-quarantine.md has the reasons.
+ * end. The module is pure; docs/design/node-failures.md has the reasons.
  */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";

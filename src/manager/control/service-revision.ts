@@ -1,4 +1,10 @@
-/** What becomes of a service's versions and of its update status when a client changes it. The module is pure. */
+/**
+ * What becomes of a service's versions and of its update status when a client changes it. The module is pure.
+ *
+ * While an update is unfinished, `previousSpec` keeps the last version that converged, so that Docker's leaders roll
+ * back to it too. A write that asks for the same tasks keeps the version's number, by which the update recognizes its
+ * tasks. Only a rollback lowers that number, so a previous specification with a higher one was rolled back.
+ */
 
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";

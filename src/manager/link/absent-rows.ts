@@ -1,4 +1,4 @@
-/** Decides which rows the relay has for a node whose agent is away. The module is pure; docs/design/absent-daemons.md has the reasons. */
+/** Decides which rows the relay has for a node whose agent is away. The module is pure; docs/design/node-failures.md has the reasons. */
 import { macFromAddress } from "../../../overlay/mac-address.js";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";

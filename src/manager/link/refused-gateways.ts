@@ -1,6 +1,6 @@
 /**
  * Decides what tasks refuse from the ingress sandboxes of nodes that are down, and stores what the next leader needs
- * for that. docs/design/absent-daemons.md has the reasons.
+ * for that. docs/design/node-failures.md has the reasons.
  */
 import { isDeepStrictEqual } from "node:util";
 import type { RefusedGateway, ServiceRow } from "../../api/generated/tswarm/v1/link.js";

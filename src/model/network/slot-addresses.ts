@@ -1,6 +1,6 @@
 /**
  * Reads and writes the labels of tasks that have passed an address within their slot, because their network was full.
- * The module is pure; docs/design/address-quarantine.md has the reasons.
+ * The module is pure; docs/design/node-failures.md has the reasons.
  */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { FORMER_ADDRESSES_LABEL, SHARES_ADDRESS_LABEL } from "../labels/task-label.js";

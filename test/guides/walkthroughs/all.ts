@@ -1,4 +1,4 @@
-/** The walkthrough of each guide, by the name of its page. */
+/** The walkthrough of each guide, by the name of its page. Chapters that need different clusters have one each, as PAGE#CHAPTER. */
 import type { Skip, Walkthrough } from "../walkthrough.js";
 import { FAILOVER, FIRST_CLUSTER, OPERATIONS, RAFT, SECURITY, UPGRADE } from "./cluster.js";
 import { BACKUP, VOLUMES } from "./data.js";
@@ -13,7 +13,7 @@ import { INGRESS, LARGER_NETWORKS, NETWORKING, ROUTES } from "./traffic.js";
 /** A guide that continues another one comes right after it. */
 export const WALKTHROUGHS: Readonly<Record<string, Walkthrough>> = {
   "first-cluster": FIRST_CLUSTER,
-  images: IMAGES,
+  "services#Your own images": IMAGES,
   "second-day": SECOND_DAY,
   containers: CONTAINERS,
   stacks: STACKS,
@@ -24,13 +24,13 @@ export const WALKTHROUGHS: Readonly<Record<string, Walkthrough>> = {
   volumes: VOLUMES,
   backup: BACKUP,
   "pre-start": PRE_START,
-  schedules: SCHEDULES,
-  operations: OPERATIONS,
-  maintenance: MAINTENANCE,
+  "services#Scheduled jobs": SCHEDULES,
+  "services#Updates and scaling": OPERATIONS,
+  "cluster#Host maintenance": MAINTENANCE,
   monitoring: MONITORING,
-  failover: FAILOVER,
+  "cluster#Failover": FAILOVER,
   replication: REPLICATION,
-  raft: RAFT,
+  "cluster#Managers": RAFT,
   security: SECURITY,
   upgrade: UPGRADE,
   docker: DOCKER,

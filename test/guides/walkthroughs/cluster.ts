@@ -4,7 +4,6 @@ import { createService, DAEMON_FLAGS, plugIn, type Step, unplug, type Walkthroug
 import { BLOCK_TUNNELS } from "./traffic.js";
 
 const THREE_COMMANDS = "packaging/three-commands";
-const isDown = (host: string) => `until tsctl node ls | grep '${host} *Down'; do sleep 1; done`;
 
 export const FIRST_CLUSTER: Walkthrough = {
   managers: 0,
@@ -33,7 +32,7 @@ export const FIRST_CLUSTER: Walkthrough = {
 
 export const OPERATIONS: Walkthrough = {
   managers: 3,
-  continues: "schedules",
+  continues: "services#Scheduled jobs",
   on: "laptop",
   steps: [
     { at: "update_config", ...ADD_AND_DEPLOY },
@@ -69,7 +68,6 @@ export const OPERATIONS: Walkthrough = {
         tsctl node update --availability active host2`,
       after: deployLabel("web", "tswarm.rebalance: auto"),
     },
-    { at: "node demote", before: { ...unplug("host3"), host1: isDown("host3") } },
   ],
 };
 

@@ -14,7 +14,7 @@ const FORWARD = "tsctl port-forward shop_db 15432:5432";
 
 export const SECOND_DAY: Walkthrough = {
   managers: 3,
-  continues: "images",
+  continues: "services#Your own images",
   on: ME,
   steps: [
     {

@@ -1,6 +1,9 @@
 /**
  * Kills a command in a container together with its descendants. Process 1 of a container adopts every orphan, and PostgreSQL takes a child that
  * dies by a signal, or with a status above 1, for a crashed server process and drops all sessions. See docs/design/runtimes.md.
+ *
+ * A shell that reaps `a` in the line `a; b` would go on to `b`, so it first gets a signal that makes it exit. A shell
+ * that no signal ends in this way is only stopped again, and on a busy host it may have started `b` by then.
  */
 import { existsSync, readdirSync } from "node:fs";
 import { constants } from "node:os";

@@ -1,4 +1,4 @@
-/** Stores the restarts that daemons announce, and removes what an interrupted `tsctl upgrade` has left. See docs/design/absent-daemons.md. */
+/** Stores the restarts that daemons announce, and removes what an interrupted `tsctl upgrade` has left. See docs/design/node-failures.md. */
 import { RestartsService } from "../../../../api/generated/tswarm/v1/restarts.js";
 import { BY_DAEMON, isBeingDowngraded, withAnnouncement, withOwnPeriod } from "../../../../model/nodes/restarts.js";
 import { invalidArgument } from "../../../../rpc/status-error.js";

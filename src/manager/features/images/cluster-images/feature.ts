@@ -1,4 +1,4 @@
-/** Images that the cluster keeps itself, so that no registry is needed. docs/design/cluster-images.md explains the design. */
+/** Images that the cluster keeps itself, so that no registry is needed. docs/design/runtimes.md explains the design. */
 import { ClusterImagesService, ImageContentService } from "../../../../api/generated/tswarm/v1/cluster_images.js";
 import { CLUSTER_IMAGE } from "../../../../model/docker/docker-limits.js";
 import type { Feature } from "../../../feature.js";

@@ -1,4 +1,7 @@
-/** Decides what the status of a node without a session says about its handshakes. The module is pure. */
+/**
+ * Decides what the status of a node without a session says about its handshakes. A rejection counts only for a
+ * certificate that the cluster has signed, so that a stranger cannot blame a node. The module is pure.
+ */
 import type { Node } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState, type NodeStatus } from "../../../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs } from "../../../../api/time.js";

@@ -1,4 +1,8 @@
-/** Jobs that run on a schedule. */
+/**
+ * Jobs that run on a schedule. The orchestrator would run a job at every update, so it leaves a service alone while that
+ * has a schedule's record. The record is written in the transaction that gives the service its schedule. A time, its run
+ * and the run's first tasks are one transaction too, so a new leader finds all of them or none.
+ */
 
 import { SchedulesService } from "../../../../api/generated/tswarm/v1/schedules.js";
 import { harmful } from "../../../../model/docker/docker-limits.js";

@@ -1,4 +1,4 @@
-/** Compares the defaults and flags in docs/reference/operations.md with those of the programs. */
+/** Compares the defaults and flags in docs/reference/services.md with those of the programs. */
 import test from "ava";
 import {
   UpdateConfig_FailureAction as FailureAction,
@@ -6,11 +6,8 @@ import {
   UpdateConfig_UpdateOrder as UpdateOrder,
 } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { durationMs } from "../../src/api/time.js";
-import { ADDRESS_QUARANTINE_MS } from "../../src/manager/allocator/offset-pool.js";
 import { HeartbeatPeriod } from "../../src/manager/dispatcher/node-sessions.js";
-import { LOSS_WINDOW_MS, maxLosses } from "../../src/manager/dispatcher/partition-guard.js";
 import { historyLimitOf } from "../../src/manager/orchestrator/service-store-view.js";
-import { MANY_FAILURES } from "../../src/manager/scheduler/recent-failures.js";
 import { DEFAULT_DRAIN_TIMEOUT_MS } from "../../src/model/network/service-traffic.js";
 import { DEFAULT_RESTART, DEFAULT_UPDATE } from "../../src/model/policy-defaults.js";
 import { stopGraceMs } from "../../src/model/task-limits.js";
@@ -18,8 +15,8 @@ import { LIMITS } from "../../src/model/verdict/limits.js";
 import { sourceText } from "../sources.js";
 import { chapters, rows } from "./markdown.js";
 
-const GUIDE = "docs/operations.md";
-const PAGE = "docs/reference/operations.md";
+const GUIDE = "docs/services.md";
+const PAGE = "docs/reference/services.md";
 const DEFAULTS = "Defaults and limits";
 
 test("the page's defaults are the sources'", (t) => {
@@ -30,8 +27,6 @@ test("the page's defaults are the sources'", (t) => {
   const { condition, delay, maxAttempts, window } = DEFAULT_RESTART;
   const { parallelism, monitor, maxFailureRatio, failureAction, order } = DEFAULT_UPDATE;
   const none = (value: number) => (value === 0 ? "none" : String(value));
-  t.is(maxLosses(2), 2);
-  t.is(maxLosses(100), 50);
   const values: Readonly<Record<string, string>> = {
     "restart: condition, delay": `${RestartCondition[condition].toLowerCase()}, ${seconds(of(delay))}`,
     "restart: attempts, window": `${maxAttempts === 0 ? "no limit" : maxAttempts}, ${of(window) === 0 ? "no limit" : of(window)}`,
@@ -47,15 +42,12 @@ test("the page's defaults are the sources'", (t) => {
     "task history of a slot": `${historyLimitOf(undefined)} tasks`,
     heartbeat: `${seconds(heartbeat.periodMs)}, ± 10 %`,
     "time without a heartbeat until a node is down": `${heartbeat.graceFactor} heartbeats`,
-    "nodes that are declared down at once": `half, but at least two, within ${minutes(LOSS_WINDOW_MS)}`,
-    "failures after which a node is the scheduler's last choice": `${MANY_FAILURES} in 5 min, of one version`,
-    "quarantine of an address": minutes(ADDRESS_QUARANTINE_MS),
   };
   const page = new Map(defaults().map(([what, value]) => [what!, value!]));
   for (const [what, value] of Object.entries(values)) t.is(page.get(what), value, what);
 });
 
-test("flags that the pages on operations name are documented", (t) => {
+test("flags that the pages on services name are documented", (t) => {
   const known = sourceText("docs/tsctl.md") + sourceText("docs/reference/containers.md");
   const flags = new Set((sourceText(GUIDE) + sourceText(PAGE)).match(/--[a-z][a-z-]+/g));
   t.true(flags.size > 20);
