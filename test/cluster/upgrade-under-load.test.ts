@@ -176,6 +176,7 @@ test("an upgrade from the previous release restarts no task and fails no request
   await cluster.until("the worker gets new tasks", () => running(cluster, "blog").length === 4);
   await untilMoreRequests();
   t.deepEqual(workload(), before);
+  await project.checkRestartInOwnContainer();
 
   await Promise.all([
     releasedTsctl.run("service", "update", "--env-add", "VERSION=2", "shop"),

@@ -95,6 +95,16 @@ export class UpgradedProject {
     this.t.deepEqual(await this.#storedObjects(), before);
   }
 
+  /** The container is one that the previous release has made. */
+  async checkRestartInOwnContainer(): Promise<void> {
+    const taskId = (): string | undefined => running(this.cluster, "notes_app")[0]?.id;
+    const before = taskId();
+    this.#inApp("echo kept >/outside");
+    await this.tsctl.run("-f", join(this.#folder, "compose.yaml"), "restart");
+    await this.cluster.until("notes_app runs again", () => ![before, undefined].includes(taskId()));
+    this.t.is(this.#inApp("cat /outside /data/rows"), "kept\nrow\n");
+  }
+
   async deployImageWithRelease(): Promise<void> {
     this.#writeFile({ image: "web:2" });
     await this.releasedTsctl.run(...this.#up, "--images-only");
