@@ -308,6 +308,13 @@ test.serial("a sent database keeps its log's commits through restart and down, a
     const up = () => project("up --verify 0s --copy-once app.db");
     await up();
     t.is(await rowsAfter(1, () => project("restart")), "1 ok");
+    await cluster.until("the database is open", async () => /app\.db-shm/.test(await tsctl("exec shop_app ls /")));
+    await t.throwsAsync(
+      tsctl("-f", pathOf("shop/compose.yaml"), "run", "app", "sqlite3", "/app.db", "DELETE FROM rows"),
+      {
+        message: /has\s+the\s+SQLite\s+database\s+\/app\.db\s+open/,
+      },
+    );
     t.is(await rowsAfter(2, () => project("down").then(up)), "1,2 ok");
     const name = /shop_\S+db\S*/.exec(await tsctl("volume ls -q"))![0];
     await tsctl("backup create", name);

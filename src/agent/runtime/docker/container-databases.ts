@@ -3,7 +3,7 @@
  * container, so the node writes these into the database when the container has ended. See docs/design/volume-pins.md.
  */
 import { type BigIntStats, mkdirSync, readdirSync, realpathSync, rmSync } from "node:fs";
-import { lstat, readFile, realpath } from "node:fs/promises";
+import { lstat, realpath } from "node:fs/promises";
 import { dirname, join, relative } from "node:path";
 import { ContainerSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import { type Mount, Mount_Type as MountType } from "../../../api/generated/docker/swarmkit/v1/types.js";
@@ -27,6 +27,7 @@ import type { NodeVolumes } from "../../volumes/node-volumes.js";
 import { TaskError } from "../contract.js";
 import { emptySideFiles, fetchSideFiles, LOG_SUFFIXES } from "./container-side-files.js";
 import type { ContainerTask } from "./container-task.js";
+import { isLocked, isOpenInWalMode } from "./database-locks.js";
 
 export interface DatabaseOptions {
   readonly client: EngineClient;
@@ -88,9 +89,11 @@ export class ContainerDatabases {
       for (const other of new Set(files.flatMap(({ path }) => this.#usersOf(path)))) await this.#settle(other);
       const found = await containers.inspect(id);
       if (found.State.Running) return;
+      const mounted = await mountedFiles(found, task, files);
+      for (const file of mounted) await this.#refuseSecondLog(id, task, file);
       // A container that starts again still has the side files, and its database may be another one by now.
       if (this.#read(id)?.state === "applied") await this.#empty(id, files);
-      await this.#begin(found, task, files, found.State.StartedAt);
+      this.#write(id, { label: task.label, files: mounted, earlierStart: found.State.StartedAt, state: "open" });
     });
   }
 
@@ -103,7 +106,12 @@ export class ContainerDatabases {
       if (!found?.State.Running || this.#read(id)) return;
       const startedMs = Date.parse(found.State.StartedAt);
       const own = files.filter(({ stats }) => Number(stats.birthtimeMs) <= startedMs);
-      await this.#begin(found, task, own, "");
+      this.#write(id, {
+        label: task.label,
+        files: await mountedFiles(found, task, own),
+        earlierStart: "",
+        state: "open",
+      });
     });
   }
 
@@ -153,6 +161,27 @@ export class ContainerDatabases {
   /** Logs a failure after which the work is tried again. */
   readonly warn = (error: Error): void => this.#options.log(error.message, "warning");
 
+  /** Two logs of one database overwrite each other's commits. */
+  async #refuseSecondLog(id: string, task: MountUser, file: MountedFile): Promise<void> {
+    const rival = (await this.#otherRuns(id, file.path)).find((other) => !sharesSideFiles(other, file));
+    if (!rival || !(await isOpenInWalMode(file.path, await lstat(file.path, { bigint: true })))) return;
+    throw new TaskError(
+      `${task.label}: ${rival.label} has the SQLite database ${file.target} open, and a second container would lose commits, because the file is mounted without its -wal file; mount the database's folder instead, or use "tsctl exec"`,
+      true,
+    );
+  }
+
+  /** Lists the records of the other running containers that mount a file. */
+  async #otherRuns(id: string, path: string): Promise<readonly Run[]> {
+    const runs: Run[] = [];
+    for (const other of this.#usersOf(path).filter((one) => one !== id)) {
+      const found = await this.#options.containers.inspect(other).catch(ignoreGone);
+      const run = found?.State.Running && this.#read(other);
+      if (run) runs.push(run);
+    }
+    return runs;
+  }
+
   async #settle(id: string): Promise<void> {
     const run = this.#read(id);
     if (!run || run.state === "applied") return;
@@ -165,25 +194,21 @@ export class ContainerDatabases {
   }
 
   async #recover(id: string, run: Run, file: MountedFile, endedMs: number | undefined): Promise<void> {
-    const { client, containers, log } = this.#options;
+    const { client, log } = this.#options;
     const { target, path, identity, beside } = file;
     const stats = await lstat(path, { bigint: true }).catch(() => undefined);
     const isOwn = stats !== undefined && fileIdentity(stats) === identity;
     if (isOwn && stats.size % MIN_PAGE_BYTES !== 0n) return;
-    let isShared = false;
-    for (const other of this.#usersOf(path).filter((one) => one !== id)) {
-      if (!(await containers.inspect(other).catch(ignoreGone))?.State.Running) continue;
-      // That container goes on with the very same side files.
-      if (beside && this.#read(other)?.files.some((one) => one.beside === beside)) return;
-      isShared = true;
-    }
+    const others = await this.#otherRuns(id, path);
+    // That container goes on with the very same side files.
+    if (others.some((other) => sharesSideFiles(other, file))) return;
     const folder = realpathSync(this.#folder);
     const copy = join(folder, "copy");
     const fetched = beside ? undefined : await fetchSideFiles(client, id, target, copy);
     for (const suffix of fetched?.keys() ?? LOG_SUFFIXES) {
       this.#write(id, { ...run, state: "applying" });
       const asidePath = join(folder, `${Date.now()}-${id.slice(0, 12)}${suffix}`);
-      const isOpenElsewhere = isShared && isOwn && (await isLocked(stats));
+      const isOpenElsewhere = others.length > 0 && isOwn && (await isLocked(stats));
       const side = { suffix, sideFile: (beside ?? copy) + suffix, writtenMs: fetched?.get(suffix), asidePath };
       const { unapplied, problem } = await runJob("recoverDatabase", { ...file, ...side, endedMs, isOpenElsewhere });
       const what = `${run.label}: SQLite's side file ${target}${suffix} was not applied to ${path}`;
@@ -200,25 +225,6 @@ export class ContainerDatabases {
       const owner = { uid: Math.max(0, Number(stats.uid) - uid), gid: Math.max(0, Number(stats.gid) - gid) };
       await emptySideFiles(this.#options.client, id, target, { ...owner, mode: Number(stats.mode) });
     }
-  }
-
-  async #begin(
-    found: ContainerDetails,
-    task: MountUser,
-    own: readonly SingleFile[],
-    earlierStart: string,
-  ): Promise<void> {
-    const files: MountedFile[] = [];
-    for (const { target, path, stats } of own) {
-      const outer = (found.Mounts ?? [])
-        .filter(({ Source, Destination }) => Source !== "" && isWithin(dirname(target), Destination))
-        .sort((one, other) => other.Destination.length - one.Destination.length)[0];
-      const source = outer && (await realpath(outer.Source).catch(() => outer.Source));
-      const subpath = (outer && mountAt(task.spec.mounts, outer.Destination)?.volumeOptions?.subpath) ?? "";
-      const beside = source && join(source, subpath, relative(outer.Destination, target));
-      files.push({ target, path, identity: fileIdentity(stats), ...(beside && { beside }) });
-    }
-    this.#write(found.Id, { label: task.label, files, earlierStart, state: "open" });
   }
 
   /** Leaves out a file whose side files have mounts of their own. */
@@ -274,7 +280,24 @@ interface SingleFile extends Pick<MountedFile, "target" | "path"> {
   readonly stats: BigIntStats;
 }
 
-/** In WAL mode, each connection has a lock on the 510 bytes from 2^30 + 2 on. On btrfs the list names another device. */
-async function isLocked({ ino }: BigIntStats): Promise<boolean> {
-  return new RegExp(`:${ino} 107374182[456] `).test(await readFile("/proc/locks", "latin1"));
+async function mountedFiles(
+  found: ContainerDetails,
+  task: MountUser,
+  own: readonly SingleFile[],
+): Promise<readonly MountedFile[]> {
+  const files: MountedFile[] = [];
+  for (const { target, path, stats } of own) {
+    const outer = (found.Mounts ?? [])
+      .filter(({ Source, Destination }) => Source !== "" && isWithin(dirname(target), Destination))
+      .sort((one, other) => other.Destination.length - one.Destination.length)[0];
+    const source = outer && (await realpath(outer.Source).catch(() => outer.Source));
+    const subpath = (outer && mountAt(task.spec.mounts, outer.Destination)?.volumeOptions?.subpath) ?? "";
+    const beside = source && join(source, subpath, relative(outer.Destination, target));
+    files.push({ target, path, identity: fileIdentity(stats), ...(beside && { beside }) });
+  }
+  return files;
+}
+
+function sharesSideFiles({ files }: Run, { beside }: MountedFile): boolean {
+  return beside !== undefined && files.some((one) => one.beside === beside);
 }
