@@ -3,12 +3,11 @@
  * restic by hand on the same files. Arguments: the size in MB (default: 2000), and the number of later backups (default: 3).
  */
 import { execFile } from "node:child_process";
-import { randomBytes } from "node:crypto";
-import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { Cluster } from "../scripts/fabric/cluster.js";
 import { BACKUP_LABEL } from "../src/model/backups/labels.js";
+import { createBackupTarget, keyFileOf } from "./backup-target.js";
 import { whileRunning } from "./remove-on-signal.js";
 import { type Figure, median, printFigures, spread } from "./table.js";
 import { dataOn, longestOutageMs, serveChangingVolume } from "./volume-move/changing-volume.js";
@@ -37,21 +36,7 @@ interface Round {
 
 async function measure(): Promise<readonly Figure[]> {
   await serveChangingVolume(cluster, MEGABYTES);
-  const share = join(cluster.directory, "share");
-  const key = join(cluster.directory, "key");
-  mkdirSync(share);
-  writeFileSync(key, randomBytes(32).toString("hex"));
-  cluster.control(["secret", "create", "key", key]);
-  cluster.control([
-    "backup-target",
-    "create",
-    "main",
-    "--no-nightly",
-    "--repository",
-    share,
-    "--password-secret",
-    "key",
-  ]);
+  createBackupTarget(cluster);
   const first = await round(true);
   const later: Round[] = [];
   const stopping: Round[] = [];
@@ -101,7 +86,7 @@ async function round(isFirst: boolean): Promise<Round> {
 async function restic(...args: readonly string[]): Promise<void> {
   const { directory } = cluster;
   const settings = ["--repo", join(directory, "by-hand"), "--cache-dir", join(directory, "cache"), "--quiet"];
-  const env = { PATH: process.env.PATH, RESTIC_PASSWORD_FILE: join(directory, "key"), TMPDIR: directory };
+  const env = { PATH: process.env.PATH, RESTIC_PASSWORD_FILE: keyFileOf(cluster), TMPDIR: directory };
   await promisify(execFile)("restic", [...settings, ...args], { env });
 }
 

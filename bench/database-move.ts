@@ -3,16 +3,14 @@
  * Arguments: the number of moves (default: 3), of backups (default: 2), and pgbench's scale (default: 130, which is 2 GB).
  */
 import { type ChildProcess, spawn } from "node:child_process";
-import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { mkdirSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { CommitRecord, DATABASE_CLIENT } from "../scripts/database/commit-record.js";
 import { PGBENCH, Postgres } from "../scripts/database/postgres.js";
 import { witnessImage } from "../scripts/database/witness.js";
 import { Cluster } from "../scripts/fabric/cluster.js";
 import { inNamespaceCommand } from "../scripts/fabric/host-fabric.js";
 import { BACKUP_LABEL } from "../src/model/backups/labels.js";
+import { createBackupTarget } from "./backup-target.js";
 import { type Figure, median, printFigures, spread } from "./table.js";
 
 const HOSTS = ["host1", "host2"];
@@ -78,24 +76,6 @@ async function underLoad(...args: readonly string[]): Promise<Round> {
   }
 }
 
-function createBackupTarget(): void {
-  const share = join(cluster.directory, "share");
-  const key = join(cluster.directory, "key");
-  mkdirSync(share);
-  writeFileSync(key, randomBytes(32).toString("hex"));
-  cluster.control(["secret", "create", "key", key]);
-  cluster.control([
-    "backup-target",
-    "create",
-    "main",
-    "--no-nightly",
-    "--repository",
-    share,
-    "--password-secret",
-    "key",
-  ]);
-}
-
 function figuresOf(what: string, rounds: readonly Round[], target = ""): readonly Figure[] {
   if (rounds.length === 0) return [];
   const seconds = (part: keyof Round) => `${spread(rounds.map((round) => round[part] / 1000))} s`;
@@ -115,7 +95,7 @@ try {
   while (moves.length < MOVES) {
     moves.push(await underLoad("volume", "move", "db", "--to", HOSTS.find((name) => name !== database.host)!));
   }
-  createBackupTarget();
+  createBackupTarget(cluster);
   const backups: Round[] = [];
   const stopping: Round[] = [];
   while (backups.length < BACKUPS) {
