@@ -84,8 +84,9 @@ export function lastOfUnreplaced<T extends Snapshot>(backups: readonly T[]): rea
 /** Whether one maker has taken the place of another, judging by their last backups. */
 function hasReplaced({ maker, timeMs }: BackupOrigin, earlier: BackupOrigin): boolean {
   if (!maker) return false;
-  if (earlier.timeMs <= maker.takeOverMs) return true;
   const restoredMs = maker.predecessors.at(-1)?.untilMs;
+  // A take-over from before the restore came with the state, so a mere copy has it too.
+  if (earlier.timeMs <= maker.takeOverMs && maker.takeOverMs >= (restoredMs ?? 0)) return true;
   // The cluster was upgraded.
   if (restoredMs === undefined) return !earlier.maker;
   return earlier.timeMs <= restoredMs && timeMs >= restoredMs + SUCCESSION_MS;

@@ -10,6 +10,8 @@ import { SharedTarget, type Stored } from "./shared-target.js";
 const STEPS = 30;
 const MAX_CLUSTERS = 4;
 const DAILY = { clusterSchedule: "@daily" };
+/** In this sequence a copy of a cluster that took over backs up the volume before production does. */
+const COPY_AFTER_TAKE_OVERS = 962669327;
 
 class Sequence {
   readonly #t: ExecutionContext;
@@ -121,7 +123,7 @@ class Sequence {
   }
 }
 
-for (const seed of seedsIn("SHARED_TARGET_SEEDS", `${SEED}-${SEED + 3}`)) {
+for (const seed of new Set([...seedsIn("SHARED_TARGET_SEEDS", `${SEED}-${SEED + 3}`), COPY_AFTER_TAKE_OVERS])) {
   test.serial(`production's backups are neither removed nor displaced, seed ${seed}`, (t) =>
     new Sequence(t, seed).run(),
   );
