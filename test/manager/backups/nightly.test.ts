@@ -101,6 +101,18 @@ test("a pin that no mount names is backed up, unless its service says off", asyn
   t.false(await scheduled());
 });
 
+test("a service that no longer mounts a volume does not exempt it", async (t) => {
+  const world = await nightly(t, { labels: labelled({ schedule: "off" }) });
+  await world.deploy("db", { volumes: ["cache"], labels: labelled({ schedule: "off" }) });
+  await world.deploy("successor", { volumes: ["data"] });
+  await world.pass(MINUTE_MS);
+  t.is(
+    world.volumes.store.view((read) => PINS.get(read, "data")!.serviceIds.length),
+    2,
+  );
+  t.deepEqual(schedules(world).slice(1), ["data nas 0 3 * * *"]);
+});
+
 test("an empty volume is no problem, but one that has lost its files is", async (t) => {
   const world = await nightly(t);
   const states: string[] = [];

@@ -14,8 +14,8 @@ export function volumesInNeed(read: StoreReader, labelled: Policies): readonly s
   const names = PINS.all(read).flatMap(({ name, nodeId, hasData, serviceIds }) => {
     const users = serviceIds.flatMap((id) => read.get("service", id) ?? []);
     const own = labelled.get(name);
-    // The leader also pins volumes that no mount of the specification names.
-    const isExempt = own ? isOff(own.labels) : users.some(({ spec }) => isOff(spec?.annotations?.labels));
+    // A pin also lists the services that no longer mount the volume, so one of them cannot exempt it for the others.
+    const isExempt = own ? isOff(own.labels) : users.every(({ spec }) => isOff(spec?.annotations?.labels));
     return nodeId !== "" && hasData && users.length > 0 && !isExempt ? name : [];
   });
   return names.sort();
