@@ -3,7 +3,7 @@
 import { status } from "@grpc/grpc-js";
 import { type NodeVolume, VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
 import { timestampOf } from "../../api/time.js";
-import { labelFaults, labelsAt } from "../../model/labels/label-faults.js";
+import { volumeLabelRefusal } from "../../model/labels/label-faults.js";
 import { hostAccessRefusal, volumeHostAccess } from "../../model/privileges/host-access.js";
 import { failedPrecondition, invalidArgument, StatusError } from "../../rpc/status-error.js";
 import { type CallHandler, unaryHandler } from "../calls/call-handler.js";
@@ -34,8 +34,8 @@ export function volumeAccess(volumes: NodeVolumes, noHostAccess = false, listene
   const { create, list, remove } = VolumeAccessService;
   return [
     unaryHandler(create, async ({ name, driver, options, labels }) => {
-      const refused = labelFaults(labelsAt("volume", labels)).find(({ isRefused }) => isRefused);
-      if (refused) throw invalidArgument(refused.text);
+      const refusal = volumeLabelRefusal(labels);
+      if (refusal !== undefined) throw invalidArgument(refusal);
       const access = noHostAccess ? volumeHostAccess(driver, options) : undefined;
       if (access !== undefined) throw failedPrecondition(hostAccessRefusal(access));
       return { volume: toNodeVolume(await withStatusErrors(volumes.create({ name, driver, options, labels }))) };

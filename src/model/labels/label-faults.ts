@@ -84,6 +84,11 @@ export function labelWarnings(place: LabelPlace, labels: Readonly<Record<string,
   return labelFaults(labelsAt(place, labels)).map(({ text }) => text);
 }
 
+/** Returns why a node does not create a volume with these labels; undefined if it does. */
+export function volumeLabelRefusal(labels: Readonly<Record<string, string>>): string | undefined {
+  return labelFaults(labelsAt("volume", labels)).find(({ isRefused }) => isRefused)?.text;
+}
+
 function faultOf(given: PlacedLabel, all: readonly PlacedLabel[], known: readonly Label[]): LabelFault | undefined {
   return pastedFault(given, known) ?? netmaskFault(given) ?? declarationFault(given, all, known);
 }

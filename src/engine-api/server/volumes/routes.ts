@@ -1,5 +1,6 @@
-/** Routes below `/volumes`, which keep the node's engine from removing volumes that the cluster still needs. */
+/** Routes below `/volumes`, which keep the node's engine from removing needed volumes, and from accepting misplaced labels. */
 import { LocalVolumeNeedsService } from "../../../api/generated/tswarm/v1/volume_needs.js";
+import { volumeLabelRefusal } from "../../../model/labels/label-faults.js";
 import type { Connection } from "../../../operations/connection.js";
 import { ClientError } from "../../../operations/failure.js";
 import { ApiError, type ApiReply } from "../../route.js";
@@ -7,6 +8,7 @@ import { filtersOf } from "../../swarm/filters.js";
 import { isOn } from "../../swarm/query.js";
 import type { AccessReports } from "../access-reports.js";
 import { versionOf } from "../attached/attached-networks.js";
+import { lowerCased } from "../attached/create-request.js";
 import { bodyOf } from "../backends.js";
 import type { EngineProxy } from "../engine-proxy.js";
 import { type ServerCall, type ServerRoute, TO_ENGINE } from "../server-call.js";
@@ -27,7 +29,7 @@ const REMOVAL_TIMEOUT_MS = 60 * 60 * 1000;
 const SIZES_TIMEOUT_MS = 30_000;
 const LIST_FILTERS = ["dangling", "name", "driver", "label"];
 
-/** Returns the routes that remove, prune and list dangling volumes. @param node the daemon of this node, which asks the leader */
+/** Returns the routes that create, remove, prune and list dangling volumes. @param node the daemon of this node, which asks the leader */
 export function volumeRoutes(
   engine: EngineProxy,
   node: () => Connection,
@@ -37,9 +39,20 @@ export function volumeRoutes(
   const volumes = new GuardedVolumes(engine, node, log, reports);
   return [
     { method: "GET", path: "/volumes", handle: (call) => volumes.list(call) },
+    { method: "POST", path: "/volumes/create", handle: checkNewVolume },
     { method: "DELETE", path: "/volumes/{name}", handle: (call) => volumes.remove(call) },
     { method: "POST", path: "/volumes/prune", handle: (call) => volumes.prune(call) },
   ];
+}
+
+/** @throws ApiError for a label that `tsctl volume create` refuses too */
+async function checkNewVolume(call: ServerCall): Promise<typeof TO_ENGINE> {
+  const { labels } = lowerCased(await call.json());
+  // The engine refuses other types.
+  const texts = Object.entries(labels ?? {}).filter(([, value]) => typeof value === "string");
+  const refusal = volumeLabelRefusal(Object.fromEntries(texts));
+  if (refusal !== undefined) throw new ApiError(400, refusal);
+  return TO_ENGINE;
 }
 
 class GuardedVolumes {
