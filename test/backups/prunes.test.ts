@@ -25,6 +25,7 @@ test("no prune deletes the volumes of a task that a backup has stopped, and up m
     const dockerAt = (socket: string) => (line: string) =>
       execFileSync("docker", ["--host", `unix://${socket}`, ...line.split(" ")], { encoding: "utf8" }).trim();
     const docker = dockerAt(cluster.engines.of("host1").socket);
+    const guarded = dockerAt(localSockets(cluster.socketOf("host1")).docker);
     const prune = (at = docker) => pruneAll((...args) => at(args.join(" ")));
     const path = (name: string) => join(cluster.directory, name);
     await cluster.engines.load(
@@ -36,6 +37,13 @@ test("no prune deletes the volumes of a task that a backup has stopped, and up m
     tsctl(
       `backup-target create nas --no-nightly --password-secret key --cluster-schedule @yearly --repository ${path("nas")}`,
     );
+
+    t.throws(() => guarded("volume create --label tswarm.backup.schedule=@daily data"), {
+      message: /tswarm\.backup\.schedule has no effect on a volume; set it on the service/,
+    });
+    t.is(guarded("volume create --label tswarm.volume.scope=per-node --label tier=web cache"), "cache");
+    t.is(guarded("volume ls -q"), "cache");
+    guarded("volume rm cache");
 
     const mounts = "--mount source=data,target=/data --mount source=logs,target=/logs --label tswarm.backup.stop=true";
     tsctl(`service create --name db ${mounts} --stop-grace-period 3m --no-resolve-image --pull never --image db:1`);
@@ -86,20 +94,22 @@ test("no prune deletes the volumes of a task that a backup has stopped, and up m
 
     const app = { "x-tswarm-process": true, command: ["sleep", "1000000"], volumes: ["rows:/mnt"] };
     writeFileSync(path("compose.yaml"), JSON.stringify({ name: "shop", services: { app }, volumes: { rows: {} } }));
-    const project = (verb: string) => {
-      const { status, stderr } = cluster.outcome([verb, "-f", path("compose.yaml")]);
-      t.is(status, 0, stderr);
+    const project = (line: string, wanted = 0) => {
+      const { status, stderr } = cluster.outcome([...line.split(" "), "-f", path("compose.yaml")]);
+      t.is(status, wanted, stderr);
       return oneLine(stderr).replace(/\s+/g, " ");
     };
     t.notRegex(project("up"), /starts empty|empty volume/);
-    for (const at of [docker, dockerAt(localSockets(cluster.socketOf("host1")).docker)]) {
-      project("down");
-      await until("the volume is pruned", () => prune(at).includes("shop_rows"), WAIT);
-      t.regex(
-        project("up"),
-        /warning: .*volume shop_rows was .* node host1; the service will start with a new, empty volume/,
-      );
-    }
+    project("down");
+    await until("nothing uses the volume", () => docker("volume ls -qf dangling=true").includes("shop_rows"), WAIT);
+    // The project's releases outlive `down`, and they need the volume.
+    t.notRegex(prune(guarded), /shop_rows/);
+    t.regex(prune(), /shop_rows/);
+    t.regex(project("up", 1), /volume shop_rows has had data, but is gone .* --allow-empty-volumes/);
+    t.regex(
+      project("up --allow-empty-volumes"),
+      /warning: .*volume shop_rows was .* node host1; the service will start with a new, empty volume/,
+    );
 
     // No time of the schedule has come, and nobody has asked for a backup of the state.
     const sinceMs = Date.now();

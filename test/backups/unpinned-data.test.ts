@@ -12,6 +12,13 @@ import { running, STEADY_LEADER, tasks, withCluster } from "../cluster/with-clus
 const WAIT = { limitMs: 120_000, intervalMs: 500 };
 const STOP = "tswarm.backup.stop=true";
 const IMAGE = ["--no-resolve-image", "--pull", "never", "--stop-signal", "SIGKILL", "--image", "cache:1"];
+const PGDATA = "/var/lib/postgresql/data";
+
+interface ListedVolume {
+  readonly name: string;
+  readonly state: string;
+  readonly services: readonly string[];
+}
 
 test("files in anonymous volumes and bind mounts are kept or named", async (t) => {
   const setting = { hosts: ["host1", "host2"], managers: ["host1"], engines: {}, daemonArguments: [...STEADY_LEADER] };
@@ -29,6 +36,7 @@ test("files in anonymous volumes and bind mounts are kept or named", async (t) =
     await database(t, cluster);
     await processTask(t, cluster);
     await rebalancing(t, cluster);
+    await ownVolumes(t, cluster);
     await bindMounts(t, cluster);
   });
 });
@@ -114,6 +122,67 @@ async function rebalancing(t: ExecutionContext, cluster: Cluster): Promise<void>
   t.regex(await plan(), /web\.2 +host1 +host2/);
   t.notRegex(await tsctl(cluster, "why web"), /anonymous/);
   await tsctl(cluster, "service rm web");
+}
+
+/** No specification of these services names their volumes, except that of the project's first replica. */
+async function ownVolumes(t: ExecutionContext, cluster: Cluster): Promise<void> {
+  const Cmd = ["sh", "-c", "trap exit TERM; sleep 100000 & wait"];
+  await cluster.engines.load(makeImage({ tags: ["postgres:1"], config: { Cmd, Volumes: { [PGDATA]: {} } } }));
+  await cluster.engines.load(makeImage({ tags: ["mysql:1"], config: { Cmd } }));
+  await cluster.engines.load(makeImage({ tags: ["app:1"], config: { Cmd, Volumes: { "/data": {} } } }));
+  const create = "service create --update-monitor 1s --no-resolve-image --pull never --name";
+  const file = join(cluster.directory, "compose.yaml");
+  writeFileSync(file, JSON.stringify({ name: "shop", services: { app: { image: "app:1", pull_policy: "never" } } }));
+  await Promise.all([
+    tsctl(cluster, `${create} ledger --image postgres:1`),
+    tsctl(cluster, `${create} orders --image mysql:1`),
+    tsctl(cluster, "up --verify 0s -f", file),
+  ]);
+
+  const backUpAndRestore = async (service: string, folder: string): Promise<string> => {
+    const write = (text: string) => tsctl(cluster, `exec ${service} sh -c`, `echo ${text} >${folder}/rows`);
+    const read = async () => {
+      await until(`${service} runs`, () => running(cluster, service).length === 1, WAIT);
+      return tsctl(cluster, `exec ${service} cat ${folder}/rows`);
+    };
+    await write("saved");
+    let name = "";
+    const isPinned = async () => {
+      const volumes: ListedVolume[] = JSON.parse(await cluster.controlMeanwhile(["volume", "ls", "--format", "json"]));
+      name = volumes.find(({ services, state }) => services.includes(service) && state === "pinned")?.name ?? "";
+      return name !== "";
+    };
+    await until(`${service} has a pinned volume`, isPinned, WAIT);
+    const [before] = running(cluster, service);
+    t.notRegex(await tsctl(cluster, "backup create", name), /does not cover/);
+    t.is(running(cluster, service)[0]?.id, before!.id, "the task was frozen, and not stopped");
+
+    await write("unsaved");
+    await tsctl(cluster, "backup restore --force", name);
+    t.is(await read(), "saved\n", service);
+    await write("unsaved");
+    const other = before!.node === "host1" ? "host2" : "host1";
+    await tsctl(cluster, `backup restore --force --to ${other}`, name);
+    t.deepEqual([await read(), running(cluster, service)[0]!.node], ["saved\n", other], service);
+    await write("later");
+    await tsctl(cluster, "service update --force", service);
+    t.is(await read(), "later\n", service);
+    return name;
+  };
+  const names = await Promise.all([
+    backUpAndRestore("ledger", PGDATA),
+    backUpAndRestore("orders", "/var/lib/mysql"),
+    backUpAndRestore("shop_app", "/data"),
+  ]);
+
+  await tsctl(cluster, "service update --label-add tswarm.backup.schedule=off orders");
+  const coverage = await tsctl(cluster, "backup-target update --nightly nas");
+  t.deepEqual(
+    names.map((name) => coverage.includes(name)),
+    [true, false, true],
+  );
+  await tsctl(cluster, "backup-target update --no-nightly --cluster-schedule off nas");
+  await tsctl(cluster, "service rm ledger orders shop_app");
 }
 
 async function bindMounts(t: ExecutionContext, cluster: Cluster): Promise<void> {
