@@ -14,7 +14,7 @@ import { until } from "../../scripts/fabric/poll.js";
 import { freezerOf, isAtRest } from "../../src/agent/backups/cgroup-freezer.js";
 import { Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { repositoryPassword } from "../../src/model/backups/repository.js";
-import { rounds } from "../soak.js";
+import { IS_SOAK, rounds } from "../soak.js";
 import { PROJECT } from "../sources.js";
 import { running, withCluster } from "./with-cluster.js";
 
@@ -69,7 +69,7 @@ const OPENERS: Readonly<Record<string, (volume: string, lastId: number) => Promi
   },
 };
 
-test("backups end no connection and have all earlier commits, and a killed daemon leaves no task frozen", async (t) => {
+test("backups end no connection and have all earlier commits, and a killed or hung daemon leaves no task frozen", async (t) => {
   const setting = { hosts: ["host1"], clients: ["client"], engines: {}, timeoutMs: 180_000 };
   await withCluster(t, "fz", setting, async (cluster) => {
     const tsctl = (...args: string[]) => cluster.controlMeanwhile(args);
@@ -126,8 +126,11 @@ test("backups end no connection and have all earlier commits, and a killed daemo
     const containerId = /[0-9a-f]{64}/.exec(readFileSync(`/proc/${pid}/cgroup`, "utf8"))![0];
     const status = { runtimeStatus: { $case: "container", value: { pid: pid!, containerId } } } as const;
     const freezer = freezerOf(Task.fromPartial({ status }))!;
-    await tsctl("backup", "create", "--detach", "postgres");
-    await until("the database is frozen", () => isAtRest(freezer), { limitMs: 180_000, intervalMs: 10 });
+    const freeze = async (): Promise<void> => {
+      await tsctl("backup", "create", "--detach", "postgres");
+      await until("the database is frozen", () => isAtRest(freezer), { limitMs: 180_000, intervalMs: 10 });
+    };
+    await freeze();
     await cluster.stopDaemon("host1", "SIGKILL");
     await writers.postgres.untilCommit(cluster);
     await cluster.startDaemon("host1");
@@ -136,6 +139,29 @@ test("backups end no connection and have all earlier commits, and a killed daemo
       const [{ backup }] = JSON.parse(await tsctl("volume", "inspect", "--format", "json", "postgres"));
       return backup.state === "ok";
     });
+    for (const writer of Object.values(writers)) await writer.untilCommit(cluster);
+    t.deepEqual(taskIds(), before);
+
+    // The tasks of a daemon that hangs thaw only after the limit of the pass, which is more than a minute.
+    if (!IS_SOAK) return;
+    t.timeout(900_000);
+    const backups = () => tsctl("backup", "ls", "--quiet", "postgres");
+    const saved = await backups();
+    await freeze();
+    process.kill(cluster.pid("host1"), "SIGSTOP");
+    try {
+      t.true(isAtRest(freezer));
+      await until("the database thaws", () => !isAtRest(freezer), { limitMs: 660_000, intervalMs: 500 });
+      await writers.postgres.untilCommit(cluster);
+    } finally {
+      process.kill(cluster.pid("host1"), "SIGCONT");
+    }
+    await cluster.untilReady();
+    await cluster.until("the backup has failed", async () => {
+      const [{ backup }] = JSON.parse(await tsctl("volume", "inspect", "--format", "json", "postgres"));
+      return backup.state === "failed";
+    });
+    t.is(await backups(), saved);
     for (const writer of Object.values(writers)) await writer.untilCommit(cluster);
     t.deepEqual(taskIds(), before);
   });
