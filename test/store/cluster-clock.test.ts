@@ -1,10 +1,12 @@
 import test from "ava";
+import { Node } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { systemClock } from "../../src/async/clock.js";
 import { ClusterClock } from "../../src/store/forward-clocks.js";
 import { MemoryProposer } from "../../src/store/proposer.js";
 import { Store } from "../../src/store/store.js";
 import { ManualClock } from "../manager/manual-clock.js";
 
+const MINUTE_MS = 60_000;
 const HOUR_MS = 3_600_000;
 
 /** Builds a cluster clock whose local time and latest stamped time the test sets. */
@@ -77,7 +79,35 @@ test("a slow local clock that is corrected in steps never pushes the cluster clo
     t.true(clock.now() <= rightMs);
     local.shift(HOUR_MS);
   }
-  t.is(clock.now(), rightMs);
+  t.true(clock.now() <= rightMs);
+  local.advance(MINUTE_MS);
+  t.is(clock.now(), rightMs + MINUTE_MS);
+});
+
+test("a local clock that is six hours fast for three seconds leaves the cluster clock right", async (t) => {
+  const local = new ManualClock();
+  const store = new Store(new MemoryProposer(), local);
+  const beforeMs = local.now();
+  for (const passedMs of [3000, 6000]) {
+    local.shift(6 * HOUR_MS);
+    store.clock.now();
+    local.advance(3000);
+    await store.update((tx) => tx.create("node", Node.fromPartial({ id: `node${passedMs}` })));
+    local.shift(-6 * HOUR_MS);
+    t.is(store.clock.now(), beforeMs + passedMs);
+  }
+});
+
+test("the cluster clock follows a local clock that stays ahead for a minute", (t) => {
+  const local = new ManualClock();
+  const clock = new ClusterClock(local, () => 0);
+  const beforeMs = clock.now();
+  local.shift(6 * HOUR_MS);
+  t.is(clock.now(), beforeMs);
+  local.advance(MINUTE_MS - 1);
+  t.is(clock.now(), beforeMs + MINUTE_MS - 1);
+  local.advance(1);
+  t.is(clock.now(), local.now());
 });
 
 test("the store takes its timestamps from the cluster clock", async (t) => {

@@ -69,7 +69,11 @@ class Bed {
 
   static async start(t: ExecutionContext, managers: number, nodes: number): Promise<Bed> {
     const bed = new Bed(t);
-    const clock = { ...systemClock, now: () => Date.now() + bed.aheadMs };
+    const clock = {
+      ...systemClock,
+      now: () => Date.now() + bed.aheadMs,
+      steady: () => systemClock.steady() + bed.aheadMs,
+    };
     bed.group = await ManagerGroup.start(t, managers, { heartbeatPeriodMs: HEARTBEAT_MS, clock });
     for (let number = 1; number <= nodes; number++) await bed.join(number);
     // With several managers, the user's calls are forwarded.
