@@ -98,7 +98,7 @@ function leaderProblem(snapshot: LeaderlessSnapshot, preferred: readonly Node[])
   const wayOut =
     spare >= 0 && snapshot.leaderless.nodeId !== ""
       ? "enough managers answer, so they should elect a leader soon; if they do not, look for a slow or full disk in their logs"
-      : `start, unlock or reconnect the missing managers, and the cluster recovers by itself, unless a new cluster has been forced on one of them; if only ${observer} is cut off, the other managers may still have a leader; only if the missing managers are lost for good, run "tsctl init --force-new-cluster" on one remaining manager; any changes that the remaining manager has not received are then lost, and the other managers must never start again with their old state`;
+      : `start, unlock or reconnect the missing managers, and the cluster recovers by itself; if a new cluster has been forced or restored on another host, start none of them, because that can make a second cluster with the same identity; if only ${observer} is cut off, the other managers may still have a leader; only if the missing managers are lost for good, run "tsctl init --force-new-cluster" on one remaining manager; any changes that the remaining manager has not received are then lost, and the other managers must never start again with their old state`;
   const ofCertificates =
     rejectedManagerText(snapshot, snapshot.leaderless) ?? expiredManagersText(snapshot, snapshot.leaderless);
   return {

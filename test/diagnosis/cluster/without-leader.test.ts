@@ -64,7 +64,10 @@ test("the missing leader comes first, with the way out, and then what is lost", 
       "h2 cannot be reached from h1, and services api, db are missing replicas",
     ],
   );
-  t.regex(problems[0]!.cause, /on h2, h3;.*recovers by itself.*--force-new-cluster.* are then lost/);
+  t.regex(
+    problems[0]!.cause,
+    /on h2, h3;.*recovers by itself; if a new cluster .* start none of them.*--force-new-cluster.* are then lost/,
+  );
   t.notRegex(clusterPage(snapshot, problems, NOW_MS), /^.{81}/m);
 });
 
