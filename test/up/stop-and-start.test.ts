@@ -3,8 +3,11 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
-import type { Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
-import { TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
+import { Node, type Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { EngineDescription, TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
+import { readLevelRecord, writeLevelRecord } from "../../src/manager/cluster-level.js";
+import { ANONYMOUS_DATA_LABEL } from "../../src/model/labels/node-labels.js";
+import { DATA_DEFAULTS_LEVEL, OWN_LEVEL } from "../../src/model/nodes/levels.js";
 import { isWanted } from "../../src/model/task-states.js";
 import { oneLine } from "../../src/model/text/message-parts.js";
 import { nameOf } from "../../src/rollout/plan/live-stack.js";
@@ -273,6 +276,46 @@ test("nothing stops if its grace period is too short", async (t) => {
     (await compose("stop -t 1 --drop-image-volumes")).stderr,
     /1 s has no effect, so stopping may take longer.* of db \(/s,
   );
+});
+
+test("nothing ends a task with files in a VOLUME while its replica could not keep them", async (t) => {
+  const { compose, write, taskOf, cluster, agent } = await startProject(t, { db: service("db:1") });
+  const { store } = cluster.manager;
+  /** Makes the task one that has started before the rule, and has written a file. */
+  const fill = () =>
+    store.update((tx) => {
+      const task = tx.get("task", taskOf("db").id)!;
+      tx.update("task", { ...task, annotations: { ...task.annotations!, labels: {} } });
+      const node = tx.get("node", agent.nodeId)!;
+      const labels = {
+        ...node.description!.engine?.labels,
+        [ANONYMOUS_DATA_LABEL]: JSON.stringify({ [task.id]: ["/data"] }),
+      };
+      tx.update("node", {
+        ...node,
+        description: { ...node.description!, engine: EngineDescription.fromPartial({ labels }) },
+      });
+    });
+  const refusal = async (words: string) => oneLine((await compose(words, 1)).stderr);
+  const setLevel = (level: number) => store.update((tx) => writeLevelRecord(tx, { ...readLevelRecord(tx), level }));
+  await fill();
+  const { id } = taskOf("db");
+  await setLevel(DATA_DEFAULTS_LEVEL - 1);
+  t.regex(await refusal("restart"), /db would lose its files in \/data.*upgrade is final.*--drop-image-volumes/s);
+  await setLevel(OWN_LEVEL);
+
+  const description = { hostname: "old", engine: { engineVersion: "28.0.0" } };
+  await store.update((tx) => tx.create("node", Node.fromPartial({ id: "docker", description, spec: {}, status: {} })));
+  write({ db: service("db:2") });
+  for (const words of ["up", "up --images-only", "stop", "restart", "kill -s SIGKILL"])
+    t.regex(await refusal(words), /db would lose its files in \/data.*runs Docker/s, words);
+  t.is(taskOf("db").id, id);
+  await compose("up --drop-image-volumes");
+  t.not(taskOf("db").id, id);
+
+  await fill();
+  await store.update((tx) => tx.remove("node", "docker"));
+  await compose("restart");
 });
 
 test("a stack of stack deploy with the project's name is listed, but not changed", async (t) => {

@@ -20,6 +20,7 @@ import { readOrRefuse } from "../stack/files.js";
 import { refuseBesideImagesOnly } from "../stack/load.js";
 import { PlanBasis } from "../stack/plan-basis.js";
 import { dryRun } from "./dry-run.js";
+import { refuseLostFiles, replacedBy } from "./image-volumes.js";
 import type { ComposeProject } from "./project.js";
 import { withPullOrBuild } from "./pull-or-build.js";
 import { withPulls } from "./pull-policy.js";
@@ -75,5 +76,6 @@ export async function upImagesOnly(run: DeploymentCommand, project: ComposeProje
     edits: [edits],
     adjust: release.adjust,
     builds: stack.services.some(({ build }) => build),
+    beforeChanges: (plan) => refuseLostFiles(invocation, connection, replacedBy(plan)),
   });
 }

@@ -17,6 +17,7 @@ import { printWarnings } from "../render/warnings.js";
 import { markAnswers } from "../short-help.js";
 import { isRunning } from "../task/running.js";
 import { parseSignal } from "../values/text.js";
+import { DROP_FLAG, DROP_HELP, refuseLostFiles } from "./image-volumes.js";
 import { addServicesFlags } from "./project-flags.js";
 import { openOwnProject } from "./project-services.js";
 
@@ -54,6 +55,7 @@ const kill: Action = async (invocation) => {
       `the project ${stack} has no running task; to see the tasks that have ended, run "tsctl ps -a"`,
     );
   const ends = ENDING.includes(signal);
+  if (ends) await refuseLostFiles(invocation, connection, chosen);
   const failures = new Map<string, string>();
   await mapConcurrently(tasks, TASKS_AT_ONCE, async (task) => {
     try {
@@ -77,8 +79,8 @@ export const KILL_COMMAND: CommandDefinition = {
   configure(command) {
     addServicesFlags(command)
       .option("-s, --signal <signal>", "Signal to send, such as SIGHUP (required)")
-      .option("--drop-image-volumes", "Has no effect: a replica keeps the files in its image's VOLUMEs");
-    markAnswers(command, "--drop-image-volumes");
+      .option(DROP_FLAG, DROP_HELP);
+    markAnswers(command, DROP_FLAG);
   },
   helpText: "\nExample:\n  tsctl kill -s SIGHUP web",
   run: kill,

@@ -38,6 +38,7 @@ import { readSettings } from "../stack/run-deployment.js";
 import { parseWhole } from "../values/amount.js";
 import { checkEditedFiles } from "./edited-files.js";
 import { failedVersionWarnings } from "./failed-versions.js";
+import { refuseLostFiles } from "./image-volumes.js";
 import { addServicesFlags } from "./project-flags.js";
 import { notDeployedText, openOwnProject, type ProjectService, selectWithRelated } from "./project-services.js";
 import { addStopFlags, checkTasksMayEnd } from "./stop-flags.js";
@@ -138,6 +139,7 @@ async function startServices(invocation: Invocation, verb: Verb): Promise<number
   if (verb === "restart") {
     const replaced = decided.filter(({ spec, live }) => spec && spec.task!.forceUpdate > live!.spec!.task!.forceUpdate);
     checkTasksMayEnd(invocation, replaced);
+    await refuseLostFiles(invocation, connection, replaced);
     for (const { live, spec } of replaced) await warnOfUpdate(invocation, connection, live!, spec!, "update");
   }
   const dependencies = project.services.flatMap(({ dependsOn }) => dependsOn);

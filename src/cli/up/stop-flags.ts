@@ -9,6 +9,7 @@ import type { Invocation } from "../invocation.js";
 import { printWarnings } from "../render/warnings.js";
 import { markAnswers } from "../short-help.js";
 import { parseWhole } from "../values/amount.js";
+import { DROP_FLAG, DROP_HELP } from "./image-volumes.js";
 import type { ProjectService } from "./project-services.js";
 
 export function addStopFlags(command: Command): Command {
@@ -17,8 +18,8 @@ export function addStopFlags(command: Command): Command {
       "-t, --stop-timeout <seconds>",
       "Refuse to go on if a service's stop_grace_period is shorter than this; the flag does not change that period",
     )
-    .option("--drop-image-volumes", "Has no effect: a replica keeps the files in its image's VOLUMEs");
-  return markAnswers(command, "--drop-image-volumes");
+    .option(DROP_FLAG, DROP_HELP);
+  return markAnswers(command, DROP_FLAG);
 }
 
 /**

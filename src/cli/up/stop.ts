@@ -22,6 +22,7 @@ import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, ExitCode } from "../failure.js";
 import type { Action, Invocation } from "../invocation.js";
 import { StackDisplay } from "../stack/display.js";
+import { refuseLostFiles } from "./image-volumes.js";
 import { addServicesFlags } from "./project-flags.js";
 import { type OpenProject, openOwnProject, type ProjectService, selectWithRelated } from "./project-services.js";
 import { addStopFlags, checkTasksMayEnd } from "./stop-flags.js";
@@ -39,6 +40,7 @@ const stop: Action = async (invocation) => {
   };
   const open = chosen.filter(isUp);
   checkTasksMayEnd(invocation, open);
+  await refuseLostFiles(invocation, connection, open);
   const display = new StackDisplay(invocation, invocation.flags.quiet === true);
   const interrupt = new AbortController();
   const restore = invocation.terminal.onInterrupt(() => interrupt.abort());

@@ -23,6 +23,7 @@ import type { LoadedStack } from "../stack/load.js";
 import { withCurrentBasis } from "../stack/plan-basis.js";
 import { dryRun } from "./dry-run.js";
 import { addFolderFlags, showPaths } from "./folder.js";
+import { DROP_FLAG, DROP_HELP, refuseLostFiles, replacedBy } from "./image-volumes.js";
 import { upImagesOnly } from "./images-only.js";
 import { deployedVariables } from "./load-project.js";
 import { refuseBesideKept } from "./no-recreate.js";
@@ -138,6 +139,7 @@ async function submitProject(
     // Only after the builds is it known which tasks are replaced.
     async beforeChanges(plan) {
       if (!isPreview && changesAnything(plan)) showPaths(invocation, paths);
+      await refuseLostFiles(invocation, connection, replacedBy(plan));
       showChangedValues(given, checkout.values, plan);
       explainPlan(plan);
       for (const one of results) await one.prepareNodes?.();
@@ -195,7 +197,7 @@ export const UP_COMMAND: CommandDefinition = {
       .option("--no-wait", "Do not wait for the services to converge")
       .optionsGroup(ANSWERS_HEADING)
       .option("--take-over", "Replace the containers that docker compose runs for this project, without asking")
-      .option("--drop-image-volumes", "Has no effect: a replica keeps the files in its image's VOLUMEs");
+      .option(DROP_FLAG, DROP_HELP);
     addFolderFlags(command);
     moveFlags(command, COMPOSE_HEADING, "--detach", "--wait");
     moveFlags(command, "Further options:", "--quiet", "--verify", "--no-wait");

@@ -4,7 +4,7 @@
  */
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { NodeDescription } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { isTswarmAgent, LEVEL_LABEL } from "../labels/node-labels.js";
+import { isDockerNode, isTswarmAgent, LEVEL_LABEL } from "../labels/node-labels.js";
 import { firstFew } from "../text/format.js";
 import { nodeNameOrId } from "./node-name.js";
 import { isDockerManager, isOrBecomesManager } from "./node-role.js";
@@ -28,6 +28,11 @@ export const FIRST_LEVEL = 1;
 export const DATA_DEFAULTS_LEVEL = 3;
 /** The highest level that this build supports. */
 export const OWN_LEVEL = RELEASES_OF_LEVELS.length;
+
+/** Whether a default that protects data may begin: neither the previous release nor one of Docker's nodes could keep to it. */
+export function allowsDataDefaults(level: number, nodes: readonly Node[]): boolean {
+  return level >= DATA_DEFAULTS_LEVEL && !nodes.some((node) => isDockerNode(node.description));
+}
 
 /** Returns the oldest release that can run in a cluster of a level which this build supports. */
 export function releaseOfLevel(level: number): string {

@@ -6,7 +6,7 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec, TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { Mount, Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { getOrAdd } from "../../async/get-or-add.js";
-import { isOneOff, OWN_VOLUMES_LABEL } from "../labels/task-label.js";
+import { isOneOff, KEEPS_VOLUMES_LABEL, OWN_VOLUMES_LABEL } from "../labels/task-label.js";
 import { isJob } from "../service-spec.js";
 import { hasComposeMeaning } from "../stacks/compose-meaning.js";
 import { isMapping, jsonOf } from "../text/decode.js";
@@ -40,6 +40,11 @@ export function replicaOf(spec: ServiceSpec | undefined): Replica {
 /** Whether any anonymous volumes may pass from a task to the next one. It is cheap enough to ask for every task. */
 export function keepsVolumes(replica: Replica): boolean {
   return isOfProject(replica) || mayKeepDatabase(replica);
+}
+
+/** Whether the rule was in force when a task got its node. It then stays so for the replica's later tasks. */
+export function hasBegunKeeping(task: Task | undefined): boolean {
+  return task?.annotations?.labels[KEEPS_VOLUMES_LABEL] !== undefined;
 }
 
 /** Whether a container runs a database whose data directory has no mount with a name. */
