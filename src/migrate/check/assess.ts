@@ -19,7 +19,7 @@ import { hostOrder, hostsOf } from "../order.js";
 import { dockerUnlockKey } from "../own-manager.js";
 import { type Side, type Survey, sideOf } from "../survey.js";
 import { askEngine, swarmFolderOf, type ThisHost } from "../this-host.js";
-import { returnFindings } from "./back.js";
+import { firstReturnFindings, returnFindings } from "./back.js";
 import { type Remark, refusal, warning } from "./findings.js";
 import { ALLOW_FLAG, firewallFindings, firewallReturnFindings } from "./firewall/firewall-findings.js";
 import { observeFirewall } from "./firewall/observe.js";
@@ -138,7 +138,9 @@ async function assessFirewall(
 /** @param moving the host that moves now; undefined when the whole migration is checked */
 function clusterFindings(survey: Survey, moving: Node | undefined, goal: Side): readonly Remark[] {
   return [
-    ...(goal === "tswarm" ? objectFindings(survey) : returnFindings(survey, moving)),
+    ...(goal === "tswarm"
+      ? objectFindings(survey)
+      : [...returnFindings(survey, moving), ...firstReturnFindings(survey)]),
     ...readinessFindings(survey, moving, goal),
     ...volumeFindings(survey, moving, goal),
     ...holdFindings(survey, moving, goal),

@@ -5,12 +5,13 @@ import { PortConfig_PublishMode as PublishMode } from "../../api/generated/docke
 import type { ReturningHost } from "../../manager/docker-guards/feature-use.js";
 import { dockerLimitsOf, usesOf } from "../../manager/docker-guards/feature-use.js";
 import { FEATURES } from "../../manager/features.js";
+import { containerHolder } from "../../manager/task-rules/own-container.js";
 import { isOnNode, isWanted } from "../../manager/task-rules/task-life.js";
 import { clusterLimits, type DockerLimit, networkLimits } from "../../model/docker/docker-limits.js";
 import { networkName, serviceName } from "../../operations/objects.js";
-import { pinOf } from "../bound-volumes.js";
+import { pinOf, tasksOf } from "../bound-volumes.js";
 import { hostsOf, isManager } from "../order.js";
-import type { Survey } from "../survey.js";
+import { type Survey, sideOf } from "../survey.js";
 import { type Remark, refusal, warning } from "./findings.js";
 
 /**
@@ -59,7 +60,36 @@ export function returnFindings(survey: Survey, moving: Node | undefined): readon
     ...usesOf(FEATURES)
       .flatMap((use) => [...(use.onReturn?.(host) ?? [])])
       .map(({ subject, text, isRefusal }) => (isRefusal ? refusal : warning)(subject, text)),
+    ...(mayLead ? [] : ofStoppedProjects(survey, moving)),
   ];
+}
+
+/** A project's task that runs on the worker is refused above. One that has ended holds its replica's container. */
+function ofStoppedProjects(survey: Survey, worker: Node): readonly Remark[] {
+  const text =
+    "a stopped replica will lose its container on this host, with the files that it has outside of volumes; Docker's nodes run no tasks of a project";
+  return survey.services.flatMap((service) => {
+    const slots = [...Map.groupBy(tasksOf(survey, service), ({ slot, nodeId }) => slot || nodeId).values()];
+    const holders = slots.flatMap((slot) => containerHolder(slot) ?? []);
+    const isLost = holders.some((task) => task.nodeId === worker.id && !(isWanted(task) && isOnNode(task)));
+    return isLost ? warning(`service ${serviceName(service)}`, text) : [];
+  });
+}
+
+/** Names what ends for the whole cluster with the first of Docker's nodes. */
+export function firstReturnFindings(survey: Survey): readonly Remark[] {
+  const { nodes, backups } = survey;
+  if (hostsOf(survey).length === 1 || nodes.some((node) => sideOf(node) === "docker")) return [];
+  const ended = [
+    "new databases and projects do not keep their anonymous volumes",
+    "no further service is kept with a local directory",
+    "replicas that you add may start on other nodes, with empty volumes",
+    "new projects get a new container at each start",
+    '"tsctl down" removes the releases of a project',
+    ...(backups?.targets.length ? ["backups stop tasks instead of freezing them"] : []),
+  ];
+  const text = `some defaults that protect data are off while a node runs Docker; ${ended.join("; ")}`;
+  return [warning("cluster", text)];
 }
 
 /** Each new Docker leader lists the ports that it chose last, and Docker's nodes take tasks with another order of ports for another service. */

@@ -1,4 +1,5 @@
 /** Tests how the leader makes anonymous volumes a replica's own: those of a database, and those of a project. */
+
 import test, { type ExecutionContext } from "ava";
 import type { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import {
@@ -8,7 +9,9 @@ import {
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { readLevelRecord, writeLevelRecord } from "../../../src/manager/cluster-level.js";
 import { OWN_VOLUMES } from "../../../src/manager/features/storage/volumes/own-volumes.js";
+import { noteRemoval } from "../../../src/manager/features/storage/volumes/pruned-volumes.js";
 import { PINS } from "../../../src/manager/features/storage/volumes/records.js";
+import { oneOffMounts } from "../../../src/manager/features/tasks/one-off/mounts.js";
 import { ANONYMOUS_DATA_LABEL } from "../../../src/model/labels/node-labels.js";
 import { KEEPS_VOLUMES_LABEL } from "../../../src/model/labels/task-label.js";
 import { DATA_DEFAULTS_LEVEL } from "../../../src/model/nodes/levels.js";
@@ -217,4 +220,59 @@ test("a scaled service does not share the volume of its first replica", async (t
   t.true(world.pin("db.3--data")?.hasData);
   await world.deploy("db", draft);
   t.deepEqual(world.running("db").flatMap(namesOf), ["db.1--data"]);
+});
+
+test("a replica that has begun to keep its volume goes on with that beside one of Docker's nodes", async (t) => {
+  const world = await worldOf(t);
+  await world.deploy("db", PROJECT);
+  await world.addNode("docker");
+  await world.changeNode("docker", (node) => ({
+    ...node,
+    description: { ...node.description!, engine: { engineVersion: "28.0.0", labels: {}, plugins: [] } },
+  }));
+  await write(world, "/data");
+  t.like(world.pin(hex(1)), { nodeId: world.nodesOf("db")[0], hasData: true });
+});
+
+for (const isPruned of [true, false]) {
+  test(`a replica's volume that was ${isPruned ? "pruned is missed" : "removed by name is not missed"}`, async (t) => {
+    const world = await worldOf(t);
+    await world.deploy("db", PROJECT);
+    await write(world, "/data");
+    const [nodeId] = world.nodesOf("db");
+    await world.remove("db");
+    world.disks.get(nodeId!)!.clear();
+    await world.store.update((tx) => {
+      noteRemoval(tx, hex(1), nodeId!, isPruned);
+      PINS.remove(tx, hex(1));
+    });
+    await world.settle();
+    t.regex((await world.check("", specOf("db", PROJECT))).join(), isPruned ? /was deleted by a prune on node/ : /^$/);
+    await world.deploy("db", PROJECT);
+    await world.pass(1000);
+    t.is(world.running("db").length, 1);
+  });
+}
+
+test("run reads a database's own volume, and fails while its node takes no tasks", async (t) => {
+  const world = await worldOf(t);
+  await world.deploy("db", DATABASE);
+  await write(world, PGDATA);
+  const [nodeId] = world.nodesOf("db");
+  const plan = () => world.store.view((read) => oneOffMounts(read, read.get("service", world.idOf("db"))!));
+  t.like(plan(), { nodeId, mounts: [{ source: hex(1), target: PGDATA, readonly: true }] });
+  await world.setNode(nodeId!, "drained");
+  t.throws(plan, { message: /is on node \w, which takes no tasks/ });
+});
+
+test("the leader lists a replica's own volumes for a return to Docker, also while it is stopped", async (t) => {
+  const world = await worldOf(t);
+  await world.deploy("db", DATABASE);
+  await write(world, PGDATA);
+  await world.deploy("db", { ...DATABASE, replicas: 0 });
+  const listed = () => world.volumes.pins.listPins().derived?.ownVolumes ?? [];
+  t.deepEqual(listed(), [{ serviceName: "db", slot: 1, target: PGDATA, name: hex(1) }]);
+  await world.deploy("db", { ...DATABASE, volumes: [{ source: hex(1), target: PGDATA }] });
+  await world.pass(1000);
+  t.deepEqual([listed(), world.running("db").map(namesOf)], [[], [[hex(1)]]]);
 });

@@ -5,7 +5,6 @@ import { VolumeNeedsService } from "../../../../api/generated/tswarm/v1/volume_n
 import { VolumePinsService } from "../../../../api/generated/tswarm/v1/volume_pins.js";
 import { harmful } from "../../../../model/docker/docker-limits.js";
 import { serviceLabel } from "../../../../model/labels/label.js";
-import { OWN_VOLUMES_LABEL } from "../../../../model/labels/task-label.js";
 import { bindsData } from "../../../../model/volumes/unpinned-data.js";
 import { PIN_LABEL } from "../../../../model/volumes/volume-directories.js";
 import { isUnderWay } from "../../../../model/volumes/volume-needs.js";
@@ -20,7 +19,6 @@ import { unaryService } from "../../../calls/unary-service.js";
 import { CHOSEN, WITH_ROLLBACK } from "../../../control/hooks.js";
 import type { Feature, FeatureContext } from "../../../feature.js";
 import type { VolumeBinding } from "../../../scheduler/volume-binding.js";
-import { isWanted } from "../../../task-rules/task-life.js";
 import { RESTORES, RUNS } from "../backups/records.js";
 import { checkPinLabel } from "./directory-checks.js";
 import { beginTies, DIRECTORIES } from "./directory-ties.js";
@@ -31,6 +29,7 @@ import { tasksAfter } from "./move-run.js";
 import type { Surveyor } from "./node-survey.js";
 import { MOVES, PINS } from "./records.js";
 import { doubtPins } from "./restored-manager-pins.js";
+import { returnLosses } from "./return-losses.js";
 import { admitRollback, recordLoss, refuseEmpty, removedVolume } from "./rollback-volumes.js";
 import { admitScaleUp, followVolumes } from "./scale-up.js";
 import { refuseSecondServer } from "./second-server.js";
@@ -86,26 +85,7 @@ export const VOLUMES: Feature<LeaderVolumes> = {
       MOVES.all(read)
         .filter(isUnderWay)
         .map(({ volumes: [first] }) => `volume ${first?.name} is moving`),
-    *onReturn({ worker, pins, tasks = [] }) {
-      const { directories = [], soleServers = [] } = (worker ? undefined : pins?.derived) ?? {};
-      for (const { serviceName, path, nodeName } of directories.filter(({ isTied }) => isTied)) {
-        const text = `it stays with its files in ${path} on node ${nodeName}, and Docker's managers may start it on another node without them`;
-        yield { subject: `service ${serviceName}`, text, isRefusal: false };
-      }
-      for (const name of soleServers) {
-        const text = `it never has two tasks on the same files, and ${AT_MOST_ONE.effect}`;
-        yield { subject: `service ${name}`, text, isRefusal: false };
-      }
-      const own = tasks.filter((task) => isWanted(task) && (!worker || task.nodeId === worker.id));
-      const names = own.flatMap((task) =>
-        task.annotations?.labels[OWN_VOLUMES_LABEL] ? task.serviceAnnotations!.name : [],
-      );
-      yield* [...new Set(names)].map((name) => ({
-        subject: `service ${name}`,
-        text: "its data is in an anonymous volume, which Docker does not give to its next task; to keep the data, mount that volume by its name",
-        isRefusal: false,
-      }));
-    },
+    onReturn: returnLosses,
   },
   plugin: ({ serviceAnnotations }) => serviceAnnotations?.labels[PIN_LABEL] !== undefined && DIRECTORY_PINS,
   admission: [

@@ -1,13 +1,15 @@
 /**
  * Records the anonymous volumes that have become a replica's own, and gives them to its later tasks. Such a volume keeps
- * its name, so no file is moved and no task restarts. It is the replica's for as long as it has a pin.
+ * its name, so no file is moved and no task restarts. It is the replica's until it is removed by name.
  */
 
 import type { Service, Task } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../../api/generated/docker/swarmkit/v1/types.js";
+import type { ListPinsResponse_OwnVolume as ListedVolume } from "../../../../api/generated/tswarm/v1/volume_pins.js";
 import { stackOf } from "../../../../model/labels/stack-labels.js";
 import { KEEPS_VOLUMES_LABEL, OWN_VOLUMES_LABEL } from "../../../../model/labels/task-label.js";
 import {
+  hasBegunKeeping,
   hasOtherUse,
   isDatabasePath,
   keepsDatabase,
@@ -21,12 +23,13 @@ import {
 } from "../../../../model/volumes/replica-volumes.js";
 import { anonymousData, anonymousNames } from "../../../../model/volumes/unpinned-data.js";
 import { isSpread, slotUser, type VolumeUser } from "../../../../model/volumes/volume-use.js";
-import { type StoreReader, taskSlotKey } from "../../../../store/tables.js";
+import { nameKey, type StoreReader, taskSlotKey } from "../../../../store/tables.js";
 import { serviceName } from "../../../calls/names.js";
 import { mayBeginDefault } from "../../../derived-defaults.js";
 import { addExtension, jsonCodec, Records, type RecordWriter } from "../../../resource-records.js";
 import { stateOf } from "../../../task-rules/task-life.js";
 import { lastStartedTask } from "../../../task-rules/task-succession.js";
+import { prunedFrom } from "./pruned-volumes.js";
 import { including, newPin, PINS, pinnedTo } from "./records.js";
 
 interface OwnVolume {
@@ -68,6 +71,15 @@ export function slotsWithOwnVolumes(read: StoreReader, { id, spec }: Service): r
   return recorded(read, id, replicaOf(spec)).map(({ slot }) => slot);
 }
 
+/** Lists the volumes that the present services' replicas have as their own, also those of replicas that are stopped. */
+export function listOwnVolumes(read: StoreReader): ListedVolume[] {
+  return OWN_VOLUMES.all(read).flatMap(({ service: name }) => {
+    const [service] = read.find("service", "name", nameKey(name));
+    const volumes = service ? recorded(read, service.id, replicaOf(service.spec)) : [];
+    return volumes.map((one) => ({ serviceName: name, slot: one.slot, target: one.target, name: one.name }));
+  });
+}
+
 /** Whether each further replica of a service has other volumes than the first one. */
 export function hasOwnVolumes(read: StoreReader, service: Service): boolean {
   const besideFirst = volumesBesideFirst(replicaOf(service.spec), 2);
@@ -77,18 +89,19 @@ export function hasOwnVolumes(read: StoreReader, service: Service): boolean {
 /** Whether a service's next task may get files in anonymous volumes from the last one, which must then have ended. */
 export function passesFiles(read: StoreReader, service: Service): boolean {
   const replica = replicaOf(service.spec);
-  if (!keepsVolumes(replica) || !mayBeginDefault(read)) return false;
+  if (!keepsVolumes(replica)) return false;
+  const tasks = (): readonly Task[] => read.find("task", "service", service.id);
+  if (!mayBeginDefault(read) && !tasks().some(hasBegunKeeping)) return false;
   const hasFiles = (task: Task): boolean =>
     anonymousData(task, read.get("node", task.nodeId), service).some((path) => keepsPath(replica, path));
-  return keepsDatabase(replica) || read.find("task", "service", service.id).some(hasFiles);
+  return keepsDatabase(replica) || tasks().some(hasFiles);
 }
 
 /** Returns the labels that tell a node which volumes a task gets from its replica. */
 export function replicaLabels(read: StoreReader, task: Task, nodeId: string): Readonly<Record<string, string>> {
   const own = ownLabel(ownVolumesOf(withOwnVolumes(read, task)));
   const last = lastStartedTask(read.find("task", "slot", taskSlotKey(task)));
-  const isInForce = last?.annotations?.labels[KEEPS_VOLUMES_LABEL] !== undefined;
-  if (!keepsVolumes(task) || !(isInForce || mayBeginDefault(read))) return { ...own };
+  if (!keepsVolumes(task) || !(hasBegunKeeping(last) || mayBeginDefault(read))) return { ...own };
   return { ...own, [KEEPS_VOLUMES_LABEL]: last?.nodeId === nodeId ? last.id : "" };
 }
 
@@ -120,7 +133,7 @@ export function adoptOwnVolumes(tx: RecordWriter, taskId: string): void {
 
 /** Drops the volumes that were removed from the record of a service's name. */
 export function forgetRemovedVolumes(tx: RecordWriter, service: string): void {
-  const volumes = OWN_VOLUMES.get(tx, service)?.volumes.filter(({ name }) => PINS.get(tx, name)) ?? [];
+  const volumes = OWN_VOLUMES.get(tx, service)?.volumes.filter(({ name }) => isExpected(tx, name)) ?? [];
   if (volumes.length > 0) OWN_VOLUMES.put(tx, { service, volumes });
   else OWN_VOLUMES.remove(tx, service);
 }
@@ -132,7 +145,7 @@ function newVolumes(read: StoreReader, task: Task, service: Service): readonly (
   const found = Object.entries(anonymousNames(task, read.get("node", task.nodeId))).filter(
     ([path]) => keepsPath(replica, path) && (isTied || isDatabasePath(replica, path)),
   );
-  if (found.length === 0 || !mayBeginDefault(read)) return [];
+  if (found.length === 0 || !(hasBegunKeeping(task) || mayBeginDefault(read))) return [];
   return lastStartedTask(read.find("task", "slot", taskSlotKey(task)))?.id === task.id ? found : [];
 }
 
@@ -147,9 +160,14 @@ function volumesOf(read: StoreReader, serviceId: string, replica: Replica, slot:
 function recorded(read: StoreReader, serviceId: string, replica: Replica): readonly OwnVolume[] {
   return (OWN_VOLUMES.get(read, replica.serviceAnnotations?.name ?? "")?.volumes ?? []).filter(
     (one) =>
-      PINS.get(read, one.name) !== undefined &&
+      isExpected(read, one.name) &&
       (one.serviceId === serviceId ? !hasOtherUse(replica.spec, one.target) : keepsPath(replica, one.target)),
   );
+}
+
+/** Nobody has asked for the loss of a pruned volume, so a deployment has to notice that it is gone. */
+function isExpected(read: StoreReader, name: string): boolean {
+  return PINS.get(read, name) !== undefined || prunedFrom(read, name) !== undefined;
 }
 
 function ownLabel(volumes: OwnVolumes): Readonly<Record<string, string>> | undefined {

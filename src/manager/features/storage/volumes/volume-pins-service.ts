@@ -33,6 +33,7 @@ import { checkNoDirectory, startMove, volumeGroup } from "./move-start.js";
 import { failedMove } from "./move-steps.js";
 import { writeMove } from "./move-writes.js";
 import type { Surveyor } from "./node-survey.js";
+import { listOwnVolumes } from "./own-volumes.js";
 import { forgetCopy, type PinChange, pinTo, unpin } from "./pin-changes.js";
 import { planPin } from "./pin-plan.js";
 import { projectVolumes } from "./project-volumes.js";
@@ -215,7 +216,9 @@ function locationKey(read: StoreReader, name: string): string {
 function derivedRules(read: StoreReader): ListPinsResponse["derived"] {
   const directories = listWritten(read);
   const servers = SOLE_SERVERS.all(read).flatMap((id) => read.get("service", id) ?? []);
-  return directories.length + servers.length === 0 ? undefined : { directories, soleServers: servers.map(serviceName) };
+  const ownVolumes = listOwnVolumes(read);
+  if (directories.length + servers.length + ownVolumes.length === 0) return undefined;
+  return { directories, soleServers: servers.map(serviceName), ownVolumes };
 }
 
 function overlappingServices(read: StoreReader): readonly string[] {

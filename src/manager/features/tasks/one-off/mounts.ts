@@ -7,6 +7,7 @@ import { OUTDATED_LABEL, PROJECT_RUN_LABEL, type RunAccess, taskLabel } from "..
 import { acceptsTasks } from "../../../../model/nodes/node-state.js";
 import { partsOf, projectMounts } from "../../../../model/stacks/project-files.js";
 import { serverVolumes } from "../../../../model/volumes/database-servers.js";
+import { ownVolumesOf, withVolumes } from "../../../../model/volumes/replica-volumes.js";
 import { serverMounts } from "../../../../model/volumes/server-mounts.js";
 import { directoryOf, hostPathOf } from "../../../../model/volumes/volume-directories.js";
 import {
@@ -23,7 +24,9 @@ import type { StoreReader } from "../../../../store/tables.js";
 import { nodeNameOf } from "../../../calls/names.js";
 import { createdMs } from "../../../orchestrator/slot.js";
 import { hasEnded, isWanted } from "../../../task-rules/task-life.js";
+import { tiesOf } from "../../storage/volumes/directory-ties.js";
 import { dataMounts, writersOf } from "../../storage/volumes/one-off-writers.js";
+import { replicaUser } from "../../storage/volumes/own-volumes.js";
 import { PINS } from "../../storage/volumes/records.js";
 import { isTiedTo } from "../../storage/volumes/volume-users.js";
 
@@ -41,10 +44,11 @@ export interface OneOffMounts {
 
 /** @throws StatusError (FAILED_PRECONDITION) if the task could not have the data of a volume */
 export function oneOffMounts(read: StoreReader, service: Service): OneOffMounts {
-  const uses = volumeUses(slotUser(service.id, service.spec, 1));
+  const replica = replicaUser(read, service, 1);
+  const uses = volumeUses(replica);
   const started = startedTasks(read, service);
-  const plan: OneOffMounts = { mounts: [], nodeId: "", existing: [], notes: [], labels: {} };
-  const { mounts } = readWorkload(service.spec?.task).settings;
+  const plan: OneOffMounts = { mounts: [], nodeId: tiedNode(read, service), existing: [], notes: [], labels: {} };
+  const mounts = withVolumes(readWorkload(service.spec?.task).settings.mounts, ownVolumesOf(replica));
   const served = serverMounts(service.spec?.task, service.spec?.annotations).map(({ mount }) => mount);
   for (const mount of mounts) {
     const use = uses.find(({ target }) => target === mount.target);
@@ -100,7 +104,7 @@ function planProjectRun(read: StoreReader, service: Service, sharesVolumes: bool
   const access: RunAccess = serverVolumes(user).length > 0 ? "server" : sharesVolumes ? "shared" : "alone";
   const plan: OneOffMounts = {
     mounts: [],
-    nodeId: "",
+    nodeId: tiedNode(read, service),
     existing: [],
     notes: [],
     labels: { [PROJECT_RUN_LABEL]: access },
@@ -126,8 +130,25 @@ function planProjectRun(read: StoreReader, service: Service, sharesVolumes: bool
   }
   const isPinned = uses.some((use) => volumeBinding(use, service.spec) === "pinned");
   if (!isPinned && (uses.length > 0 || mounts.some(({ type }) => type === MountType.BIND)))
-    plan.nodeId = startedTasks(read, service).find(({ nodeId }) => isAvailable(read, nodeId))?.nodeId ?? "";
+    plan.nodeId ||= startedTasks(read, service).find(({ nodeId }) => isAvailable(read, nodeId))?.nodeId ?? "";
   return plan;
+}
+
+/** Finds the node with the directories that a service stays with. @returns "" without any @throws StatusError if it takes no tasks */
+function tiedNode(read: StoreReader, service: Service): string {
+  const [tie] = tiesOf(read, service);
+  if (tie)
+    requireAvailable(
+      read,
+      tie.nodeId,
+      `directory ${tie.path} is on node ${nodeNameOf(read, tie.nodeId, tie.nodeName)}`,
+    );
+  return tie?.nodeId ?? "";
+}
+
+function requireAvailable(read: StoreReader, nodeId: string, place: string): void {
+  if (!isAvailable(read, nodeId))
+    throw failedPrecondition(`${place}, which takes no tasks; to see why, run "tsctl node ls"`);
 }
 
 /** Lists the service's tasks that have run, the preferred one first. */
@@ -156,8 +177,7 @@ function addLocal(plan: OneOffMounts, mount: Mount, use: VolumeUse, nodeId: stri
   if (PINS.get(read, use.name)?.isFrozen)
     throw failedPrecondition(`${describe(use)} is being copied or restored; try again when that has ended`);
   const place = `${describe(use)} is on node ${nodeNameOf(read, nodeId, PINS.get(read, use.name)?.nodeName)}`;
-  if (!isAvailable(read, nodeId))
-    throw failedPrecondition(`${place}, which takes no tasks; to see why, run "tsctl node ls"`);
+  requireAvailable(read, nodeId, place);
   if (plan.nodeId !== "" && plan.nodeId !== nodeId)
     throw failedPrecondition(`${place}, but the service's other volumes are on node ${nodeNameOf(read, plan.nodeId)}`);
   plan.nodeId = nodeId;
