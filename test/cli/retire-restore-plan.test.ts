@@ -339,7 +339,7 @@ test("a directory that a service has written to keeps its node, and is lost only
   const known = factsOf({ services: "app plain rw:/srv/files" });
   const written = { serviceId: "app", serviceName: "app", path: "/srv/files", nodeId: "h2", nodeName: "h2" };
   const factsWith = (isTied: boolean): NodeFacts => {
-    const derived = { directories: [{ ...written, isTied, isLeft: false }], soleServers: [] };
+    const derived = { directories: [{ ...written, isTied, isLeft: false }], soleServers: [], ownVolumes: [] };
     return { ...known, pins: { ...known.pins, derived } };
   };
   for (const facts of [factsWith(true), factsWith(false)]) {

@@ -83,7 +83,7 @@ export function firstReturnFindings(survey: Survey): readonly Remark[] {
   const ended = [
     "new databases and projects do not keep their anonymous volumes",
     "no further service is kept with a local directory",
-    "replicas that you add may start on other nodes, with empty volumes",
+    "new replicas of a service may start on other nodes, with empty volumes",
     "new projects get a new container at each start",
     '"tsctl down" removes the releases of a project',
     ...(backups?.targets.length ? ["backups stop tasks instead of freezing them"] : []),
