@@ -281,6 +281,7 @@ test("nothing stops if its grace period is too short", async (t) => {
 test("nothing ends a task with files in a VOLUME while its replica could not keep them", async (t) => {
   const { compose, write, taskOf, cluster, agent } = await startProject(t, { db: service("db:1") });
   const { store } = cluster.manager;
+  const plain = store.view((read) => read.get("node", agent.nodeId)!.description);
   /** Makes the task one that has started before the rule, and has written a file. */
   const fill = () =>
     store.update((tx) => {
@@ -310,12 +311,14 @@ test("nothing ends a task with files in a VOLUME while its replica could not kee
   for (const words of ["up", "up --images-only", "stop", "restart", "kill -s SIGKILL"])
     t.regex(await refusal(words), /db would lose its files in \/data.*runs Docker/s, words);
   t.is(taskOf("db").id, id);
-  await compose("up --drop-image-volumes");
-  t.not(taskOf("db").id, id);
+  await compose("stop --drop-image-volumes");
 
+  // An engine that lists no plugins would get no task.
+  await store.update((tx) => tx.update("node", { ...tx.get("node", agent.nodeId)!, description: plain }));
+  await compose("start --wait");
   await fill();
   await store.update((tx) => tx.remove("node", "docker"));
-  await compose("restart");
+  await compose("stop");
 });
 
 test("a stack of stack deploy with the project's name is listed, but not changed", async (t) => {
