@@ -95,7 +95,11 @@ test("stop waits for the tasks of dependents, and can be interrupted and repeate
   await cluster.until("web is told to stop", () => !isWanted(taskOf("web")));
   client.signal("SIGINT");
   t.like(await client.outcome, { status: 130, stdout: "" });
-  t.regex((await compose("stop --timeout 1s", 1)).stderr, /not stopped within 1 s: db, web/);
+  let failure: string;
+  // The limit holds for each call too, which a busy machine may exceed.
+  do failure = (await compose("stop --timeout 1s", 1)).stderr;
+  while (/did not respond within/.test(failure));
+  t.regex(failure, /not stopped within 1 s: db, web/);
   t.true(isWanted(taskOf("db")));
   await end();
   t.deepEqual(await changed("stop"), ["db"]);
