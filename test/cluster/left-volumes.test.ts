@@ -31,7 +31,10 @@ test("files that are left behind are named, whatever the program", async (t) => 
     };
 
     const mounts = "--mount source=rows,target=/mnt --mount source=unwritten,target=/srv";
-    tsctl(`service create --name app --replicas 3 ${mounts} --`, WRITER);
+    // Added replicas would stay with a volume that has files, so the tasks write only once they are spread.
+    tsctl(`service create --name app ${mounts} -- sleep 1000000`);
+    tsctl("service scale app=3");
+    tsctl("service update app --", WRITER);
     t.deepEqual(left(), []);
     const warnings = tsctl("service scale app=1").match(/warning: .*/g) ?? [];
     t.regex(warnings.join("\n"), /^warning: volume rows has files on nodes host\d, host\d, where no task .*$/);

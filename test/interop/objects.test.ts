@@ -81,7 +81,7 @@ test.serial("tswarm's leader takes over Docker's objects and gives them back, an
     const byNameOrId = `secret ls --filter name=password --filter id=${dockerId} --format {{.Name}}`;
     t.is(await hosts.docker(byNameOrId), "password");
     await t.throwsAsync(hosts.tsctl("service create --detach --name plain -- true"), {
-      message: /the process runtime needs tswarm on all managers, because Docker's .*migrate host" on d first/,
+      message: /the process runtime needs tswarm on all managers, because Docker's .*migrate host" on d first/s,
     });
     await hosts.docker(`${CREATE} --name slow --mode global --network fresh ${IMAGE} sleep 86400`);
     await hosts.untilUp("slow", 2);
