@@ -9,6 +9,7 @@ import {
   NodeStatus_State,
   PortConfig_Protocol,
   RaftMemberStatus_Reachability,
+  TaskState,
 } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { LocalManagerService, ManagerState } from "../../src/api/generated/tswarm/v1/manager.js";
 import { ProcessSpec } from "../../src/api/generated/tswarm/v1/process.js";
@@ -70,6 +71,22 @@ export async function nodeStates(socket: string): Promise<readonly NodeState[]> 
     isManager: node.role === NodeRole.MANAGER,
     isReachable: node.managerStatus?.reachability === RaftMemberStatus_Reachability.REACHABLE,
   }));
+}
+
+export interface RunningTask {
+  readonly id: string;
+  readonly nodeId: string;
+  readonly serviceName: string;
+}
+
+/** Lists the tasks that run and are meant to. @throws ServiceError */
+export async function runningTasks(socket: string): Promise<readonly RunningTask[]> {
+  const { tasks } = await withChannel(socket, (channel) =>
+    callUnary(channel, ControlService.listTasks, { filters: undefined }, { timeoutMs: 60_000 }),
+  );
+  return tasks
+    .filter(({ status, desiredState }) => status?.state === TaskState.RUNNING && desiredState === TaskState.RUNNING)
+    .map(({ id, nodeId, serviceAnnotations }) => ({ id, nodeId, serviceName: serviceAnnotations?.name ?? "" }));
 }
 
 /** Returns whether a manager answers, in whatever state it is. */

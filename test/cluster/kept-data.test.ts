@@ -4,6 +4,8 @@ import { join } from "node:path";
 import test from "ava";
 import { taskProcess } from "../../scripts/demo/task-process.js";
 import type { Cluster } from "../../scripts/fabric/cluster.js";
+import { nodeStates } from "../../scripts/fabric/control-client.js";
+import { until } from "../../scripts/fabric/poll.js";
 import { seedsIn } from "../seed-ranges.js";
 import { CLIENTS, hostFolder } from "./kept-data/clients.js";
 import { storyImages } from "./kept-data/services.js";
@@ -28,7 +30,9 @@ async function cutPower(cluster: Cluster, host: string): Promise<void> {
   await cluster.powerOff(host);
   // The leader then replaces the host's tasks, where their data lets it.
   if (!cluster.managers.includes(host))
-    await cluster.until("the node is down", async () => /Down/.test(await cluster.controlMeanwhile(["node", "ls"])));
+    await cluster.until("the node is down", async () =>
+      (await nodeStates(cluster.socket)).some((node) => !node.isReady),
+    );
   cluster.heal(host);
   await cluster.engines.of(host).restart();
   await cluster.startDaemon(host);
@@ -53,7 +57,10 @@ async function play(cluster: Cluster, sites: readonly Site[], step: Step): Promi
       return;
     case "drain":
       await cluster.controlMeanwhile(["node", "update", "--availability=drain", step.host]);
-      await cluster.until("the node's containers have ended", () => runningContainers(cluster, step.host) === "");
+      await until("the node's containers have ended", () => runningContainers(cluster, step.host) === "", {
+        ...cluster.polling,
+        intervalMs: 2000,
+      });
       await everywhere((site) => site.writeAndRead(`the drain of ${step.host}`));
       await cluster.controlMeanwhile(["node", "update", "--availability=active", step.host]);
       break;
@@ -75,13 +82,15 @@ for (const seed of seedsIn("DATA_SEEDS", "1-2")) {
       prepareHosts(cluster);
       for (const image of storyImages()) await cluster.engines.load(image);
       const sites = Object.keys(CLIENTS).map((stack) => new Site(cluster, stack));
+      const begunMs = performance.now();
       const check = async (after: string): Promise<void> => {
-        t.log(after);
         await Promise.all(sites.map((site) => site.writeAndRead(after)));
         t.deepEqual(
           sites.flatMap(({ losses }) => losses),
           [],
         );
+        // AVA would show t.log only at the story's end.
+        console.log(`story ${seed}, ${Math.round((performance.now() - begunMs) / 1000)} s: no loss after ${after}`);
       };
       await Promise.all(sites.map((site) => site.change("create")));
       await check("the first deployment");

@@ -3,12 +3,22 @@ import { execFile } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Cluster } from "../../../scripts/fabric/cluster.js";
+import { runningTasks } from "../../../scripts/fabric/control-client.js";
+import { until } from "../../../scripts/fabric/poll.js";
 import { BUILD } from "../../../scripts/fabric/programs.js";
 import { localSockets } from "../../../src/model/nodes/local-sockets.js";
-import type { TaskRow } from "../with-cluster.js";
 import { CLIENTS, type Client, type Command, composeText, type Wish } from "./clients.js";
 import { STORY_SERVICES } from "./services.js";
 import { SERVICES, type ServiceName } from "./story.js";
+
+export interface StoryTask {
+  readonly id: string;
+  readonly service: ServiceName;
+  readonly node: string;
+}
+
+/** Four sites poll side by side. */
+const POLL_INTERVAL_MS = 1000;
 
 export class Site {
   /** Says which task has lacked which rows. */
@@ -37,21 +47,21 @@ export class Site {
   }
 
   /** @param ended the tasks that must have been replaced */
-  async untilRunning(ended: readonly TaskRow[] = []): Promise<void> {
-    await this.#cluster.until(`all replicas of ${this.#wish.stack} run`, async () => {
+  async untilRunning(ended: readonly StoryTask[] = []): Promise<void> {
+    await this.#until(`all replicas of ${this.#wish.stack} run`, async () => {
       const tasks = await this.runningTasks();
       const isOld = tasks.some(({ id }) => ended.some((task) => task.id === id));
       return !isOld && tasks.length === SERVICES.length - 1 + (this.#wish.replicas ?? 1);
     });
   }
 
-  async runningTasks(): Promise<readonly (TaskRow & { readonly service: ServiceName })[]> {
-    const tasks = SERVICES.map(async (service) => {
-      const listing = ["service", "ps", `${this.#wish.stack}_${service}`, "--format", "json"];
-      const rows = JSON.parse(await this.#cluster.controlMeanwhile(listing)) as readonly TaskRow[];
-      return rows.filter(isRunning).map((row) => ({ ...row, service }));
+  async runningTasks(): Promise<readonly StoryTask[]> {
+    const { hosts, socket } = this.#cluster;
+    const names = new Map(hosts.map(({ name }) => [this.#cluster.nodeId(name), name]));
+    return (await runningTasks(socket)).flatMap(({ id, nodeId, serviceName }) => {
+      const service = SERVICES.find((name) => serviceName === `${this.#wish.stack}_${name}`);
+      return service ? { id, service, node: names.get(nodeId)! } : [];
     });
-    return (await Promise.all(tasks)).flat();
   }
 
   /** Has each running task store a row, and notes the acknowledged rows that it lacks. */
@@ -69,13 +79,18 @@ export class Site {
   /** A server that has just started does not answer yet. @returns all rows that the task has */
   async #addRow(taskId: string, service: ServiceName): Promise<ReadonlySet<string>> {
     let text = "";
-    await this.#cluster.until(`${this.#wish.stack}_${service} stores a row`, async () => {
+    await this.#until(`${this.#wish.stack}_${service} stores a row`, async () => {
       const command = STORY_SERVICES[service].addRow(`row${++this.#rows}`);
       const { status, stdout } = await this.#cluster.outcomeMeanwhile(["exec", taskId, ...command]);
       text = stdout;
       return status === 0;
     });
     return new Set(text.trim().split("\n"));
+  }
+
+  #until(what: string, holds: () => Promise<boolean>): Promise<void> {
+    const explain = async () => (await this.#cluster.outcomeMeanwhile(["why"])).stdout;
+    return until(what, holds, { ...this.#cluster.polling, intervalMs: POLL_INTERVAL_MS, explain });
   }
 
   #run([client, ...words]: Command): Promise<void> {
@@ -92,8 +107,4 @@ export class Site {
     ).stdin!.end();
     return promise;
   }
-}
-
-function isRunning({ currentState, desiredState }: TaskRow): boolean {
-  return currentState === "running" && desiredState === "running";
 }

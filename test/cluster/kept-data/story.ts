@@ -10,15 +10,17 @@ export type Step =
   | { readonly kind: "scale"; readonly replicas: number }
   | { readonly kind: "drain" | "power cut"; readonly host: string };
 
-/** Returns each kind of step, and each drain, at least once, in the order that the seed chooses. */
+/** Returns each kind of step in the order that the seed chooses. Each host is drained and loses its power, so no service is spared. */
 export function drawStory(seed: number): readonly Step[] {
   const random = randomNumbers(seed);
   const below = (limit: number): number => Math.floor(random() * limit);
+  // In this order, each scaling changes the number, and one of them lowers it.
+  const replicas = [2 + below(2), 1, 3];
   const left: Step[] = [
     ...(["update", "update", "recreate", "crash"] as const).map((kind) => ({ kind })),
-    ...[1, 2 + below(2), 3].map((replicas) => ({ kind: "scale", replicas }) as const),
-    ...HOSTS.map((host) => ({ kind: "drain", host }) as const),
-    ...[0, 1].map(() => ({ kind: "power cut", host: HOSTS[below(HOSTS.length)]! }) as const),
+    ...replicas.map((count) => ({ kind: "scale", replicas: count }) as const),
+    ...(["drain", "power cut"] as const).flatMap((kind) => HOSTS.map((host) => ({ kind, host }))),
   ];
-  return Array.from({ length: left.length }, () => left.splice(below(left.length), 1)[0]!);
+  const steps = Array.from({ length: left.length }, () => left.splice(below(left.length), 1)[0]!);
+  return steps.map((step) => (step.kind === "scale" ? { ...step, replicas: replicas.shift()! } : step));
 }
