@@ -174,7 +174,9 @@ for (const [keys, before, after] of [
     const { deploy, run, folder, override } = await start(t, keys);
     await deploy("");
     const files = `-c ${override({ volumes: [`\${DIR:-${after}}:/data`] })}`;
-    const warning = new RegExp(`shop_db switches from ${before} to ${after} at /data; .* data stays in ${before}`);
+    const warning = new RegExp(
+      `shop_db: this change switches from ${before} to ${after} at /data; .* data stays in ${before}`,
+    );
     t.regex(oneLine(await run(`stack diff --resolve-image never -c ${folder}/compose.yaml ${files}`)), warning);
     t.regex(oneLine(await deploy(`${files} --accept-overrides`)), warning);
     t.notRegex(await deploy(files), /switches/);

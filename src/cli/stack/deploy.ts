@@ -13,7 +13,7 @@ import { type DeploymentSettings, deploymentOfFiles } from "../../rollout/plan/d
 import type { StackPlan } from "../../rollout/plan/plan.js";
 import { ambiguityLines } from "../../stacks/deploy/ambiguous-names.js";
 import { createObjects } from "../../stacks/deploy/create-objects.js";
-import { leftByUndo, switchedMounts } from "../../stacks/deploy/data-left-behind.js";
+import { leftByUndo } from "../../stacks/deploy/data-left-behind.js";
 import { type NewRight, newRights, rightsTexts } from "../../stacks/deploy/new-rights.js";
 import { addBudgetFlag } from "../budget-flag.js";
 import type { CheckedCheckout } from "../checkout/check.js";
@@ -123,7 +123,7 @@ export async function deployLoaded(
   };
   return withCurrentPlan(stack.name, display, async () => {
     await basis.check();
-    const { plan, live } = await planStack(invocation, connection, stack, built, (...planned) => {
+    const { plan, live, guesses } = await planStack(invocation, connection, stack, built, (...planned) => {
       if (!flags.isSet("--allow-privileges")) refusePrivileges(newRights(...planned));
     });
     const rights = newRights(plan, live);
@@ -134,7 +134,7 @@ export async function deployLoaded(
     checkStrict("nothing was changed");
     // --strict does not count these: they are guesses, and must not fail a deployment that repairs a service.
     printWarnings(given.terminal, await composeWarnings(connection, stack, plan, !settings.detach));
-    printWarnings(given.terminal, switchedMounts(plan));
+    printWarnings(given.terminal, guesses);
     printWarnings(given.terminal, await addressWarnings(connection, plan, live, prunes));
     await warnOfDeployment(given, connection, plan);
     printWarnings(given.terminal, await renamedStackWarnings(connection, plan, live));

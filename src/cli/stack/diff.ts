@@ -5,7 +5,6 @@ import type { Connection } from "../../operations/connection.js";
 import { readStackRecord } from "../../operations/stack-record.js";
 import { withoutReleased } from "../../rollout/clean-up.js";
 import { changesAnything, type StackPlan } from "../../rollout/plan/plan.js";
-import { switchedMounts } from "../../stacks/deploy/data-left-behind.js";
 import { newRights } from "../../stacks/deploy/new-rights.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { ExitCode } from "../failure.js";
@@ -56,7 +55,7 @@ export async function showDifferences(
   const guesses = [
     ...lost,
     ...(await composeWarnings(connection, stack, plan, false)),
-    ...switchedMounts(plan),
+    ...planned.guesses,
     ...(await renamedStackWarnings(connection, plan, live)),
     ...(await holdWarnings(connection, plan)),
   ];

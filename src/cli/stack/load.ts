@@ -162,6 +162,8 @@ export interface PlannedStack {
   readonly live: LiveObjects;
   /** What the deployment means for ignored keys, volumes and HTTP routes; the lines are printed already. */
   readonly warnings: readonly string[];
+  /** The warnings that may be wrong, and that have not been printed. */
+  readonly guesses: readonly string[];
 }
 
 /** Adds the flags for how images are resolved and which keys apply. Only `deploy` passes credentials on to the nodes. */
@@ -243,11 +245,13 @@ export async function planStack(
   if (stack.meaning && !flags.isSet(EMPTY_VOLUMES_FLAG)) refuseGoneVolumes(checked);
   const ofExternal = await missingExternalVolumes(connection, stack, plan);
   const left = await leftData(connection, plan, live, flags.isSet("--prune"));
-  const warnings = [...checked.map(({ text }) => text), ...ofExternal, ...ofClashes, ...left.warnings];
+  const guesses = checked.flatMap(({ text, isGuess }) => (isGuess ? text : []));
+  const certain = checked.flatMap(({ text, isGuess }) => (isGuess ? [] : text));
+  const warnings = [...certain, ...ofExternal, ...ofClashes, ...left.warnings];
   checkPlan?.(plan, live);
   printWarnings(terminal, warnings);
   printNotes(terminal, left.notes);
-  return { plan, live, warnings: [...ofKeys, ...warnings] };
+  return { plan, live, warnings: [...ofKeys, ...warnings], guesses };
 }
 
 /** @throws Refusal */

@@ -11,6 +11,7 @@ import {
 } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { keepsPath, replicaOf } from "../../model/volumes/replica-volumes.js";
 import { serverMounts } from "../../model/volumes/server-mounts.js";
+import { unpinnedBinds } from "../../model/volumes/unpinned-data.js";
 import { PIN_LABEL } from "../../model/volumes/volume-directories.js";
 import { AT_MOST_ONE_LABEL, VOLUME_SCOPE_LABEL } from "../../model/volumes/volume-use.js";
 import { dependsOnNetworks } from "../../model/without-effect.js";
@@ -42,7 +43,7 @@ export interface CheckOptions {
 const LABELS = [VOLUME_SCOPE_LABEL, AT_MOST_ONE_LABEL, PIN_LABEL];
 
 /**
- * Returns the warnings about a change. The leader is asked only about services with volumes, or with new settings that Docker would ignore.
+ * Returns the warnings about a change, which include the guesses. The leader is asked only about volumes, about changed bind mounts, and about new settings that Docker would ignore.
  * @throws RpcError when the change would be refused
  */
 export async function checkChange(
@@ -55,7 +56,7 @@ export async function checkChange(
     imageWarnings(change, options),
     dockerWarnings(connection, change.spec, change.current?.spec),
   ]);
-  return { ...ofLeader, warnings: [...ofLeader.warnings, ...ofImage, ...ofDocker] };
+  return { ...ofLeader, warnings: [...ofLeader.warnings, ...(ofLeader.guesses?.all ?? []), ...ofImage, ...ofDocker] };
 }
 
 /** Returns the cluster's networks if warnings about the specification depend on them, and none otherwise. @throws RpcError */
@@ -69,7 +70,8 @@ async function askLeader(
   { timeoutMs, pins }: CheckOptions,
 ): Promise<CheckServiceResponse> {
   const guarded = newGuardedSetting(spec, current?.spec);
-  if (guarded === undefined && !concernsVolumes(spec) && !concernsVolumes(current?.spec)) return { warnings: [] };
+  const concernsData = concernsVolumes(spec) || concernsVolumes(current?.spec) || dropsBind(current?.spec, spec);
+  if (guarded === undefined && !concernsData) return { warnings: [] };
   const call = connection.call(
     VolumePinsService.checkService,
     { serviceId: current?.id ?? "", spec, stopped, pins },
@@ -96,6 +98,11 @@ function concernsVolumes(spec: ServiceSpec | undefined): boolean {
     serverMounts(spec?.task, spec?.annotations).length > 0 ||
     readWorkload(spec?.task).settings.mounts.some(({ type }) => type === MountType.VOLUME)
   );
+}
+
+function dropsBind(before: ServiceSpec | undefined, after: ServiceSpec): boolean {
+  const { mounts } = readWorkload(after.task).settings;
+  return unpinnedBinds(before).some(({ source }) => !mounts.some((mount) => mount.source === source));
 }
 
 /** Warns of the image's volumes that no mount covers, when the image is new or a mount is taken away. */

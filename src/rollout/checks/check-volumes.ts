@@ -26,6 +26,8 @@ export interface PlanWarning {
   /** The services whose new tasks would not start until somebody helps. */
   readonly stalls: readonly string[];
   readonly isAboutMissingVolume?: boolean;
+  /** Whether it may be wrong, so that --strict does not count it. */
+  readonly isGuess?: boolean;
   /** A volume that has had data and is gone, although nobody has removed it by name. */
   readonly goneVolume?: string | undefined;
 }
@@ -51,6 +53,7 @@ export async function checkVolumes(
       const answer = await checkChange(connection, change, options);
       const waits = answer.waits?.all ?? [];
       const warnings = [...answer.warnings, ...opened].flatMap((text): PlanWarning | [] => {
+        if (answer.guesses?.all.includes(text)) return { text: named(text), stalls: [], isGuess: true };
         const wait = waits.find(({ warning }) => warning === text);
         // The leader sees one service at a time, and names only two of its volumes.
         if (wait?.kind === "split" && splits.some(({ services }) => services.includes(service.name))) return [];

@@ -1,16 +1,12 @@
-/** Warns of volumes whose data no service mounts after a deployment, because their service or its mounts change. */
+/** Warns of volumes whose data no service mounts after a deployment, because their service leaves the stack. */
 
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { type Mount, Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { mountAt } from "../../model/stacks/project-files.js";
 import { serverVolumes } from "../../model/volumes/database-servers.js";
 import { keepsDatabase, replicaOf } from "../../model/volumes/replica-volumes.js";
-import { ANONYMOUS_NAME, unpinnedBinds } from "../../model/volumes/unpinned-data.js";
-import { cleanPath, overlaps } from "../../model/volumes/volume-directories.js";
+import { ANONYMOUS_NAME } from "../../model/volumes/unpinned-data.js";
 import { isPutAside } from "../../model/volumes/volume-needs.js";
-import { mayHaveVolumes, slotUser, volumeBinding, volumeUses } from "../../model/volumes/volume-use.js";
-import { mountsOf } from "../../model/workload.js";
+import { mayHaveVolumes, slotUser } from "../../model/volumes/volume-use.js";
 import type { Connection } from "../../operations/connection.js";
 import { nodesText } from "../../operations/volumes/filled-copies.js";
 import {
@@ -59,37 +55,6 @@ export async function leftData(
     }),
     notes: left.filter((_, at) => isPruned && !newServices[at]).map(stayingText),
   };
-}
-
-/** Warns of writable mounts that get another source, as far as no pin lets the leader warn of their data. */
-export function switchedMounts({ services }: StackPlan): readonly string[] {
-  return services.flatMap(({ name, live, wanted }) => {
-    const mounts = mountsOf(wanted.spec);
-    return unpinnedMounts(live?.spec).flatMap((before) => {
-      const next = mountAt(mounts, before.target);
-      if (!next || mounts.some((one) => showsData(one, before))) return [];
-      return `service ${name} switches from ${sourceText(before)} to ${sourceText(next)} at ${before.target}; no data is copied, and the present data stays in ${sourceText(before)}`;
-    });
-  });
-}
-
-function unpinnedMounts(spec: ServiceSpec | undefined): readonly Mount[] {
-  const free = volumeUses(slotUser("", spec, 1)).filter((use) => volumeBinding(use, spec) === "free");
-  const volumes = mountsOf(spec).filter(
-    ({ type, readonly, target }) => type === MountType.VOLUME && !readonly && free.some((use) => use.target === target),
-  );
-  return [...unpinnedBinds(spec), ...volumes];
-}
-
-function showsData(mount: Mount, before: Mount): boolean {
-  if (mount.type !== before.type) return false;
-  if (mount.type !== MountType.BIND) return mount.source === before.source;
-  return overlaps(cleanPath(mount.source), cleanPath(before.source));
-}
-
-function sourceText({ type, source }: Mount): string {
-  if (type === MountType.TMPFS) return "a tmpfs";
-  return type === MountType.BIND ? source : source ? `volume ${source}` : "an anonymous volume";
 }
 
 /** Names the volumes that a failed deployment has brought and filled, and that its rollback has taken away again. */

@@ -233,3 +233,16 @@ test("settings without effect are accepted as in Docker, with warnings", async (
     ["the alias db", "the driver option speed", 'the placement preference "zone"'],
   );
 });
+
+test("an update that gives a bind mount another source names the data that stays behind", async (t) => {
+  const { create, read, user } = await start(t);
+  const binding = (Source: string) => ({
+    Name: "web",
+    TaskTemplate: { ContainerSpec: { Image: IMAGE, Mounts: [{ Type: "bind", Source, Target: "/data" }] } },
+  });
+  await create(binding("/srv/a"));
+  const query = { version: String((await read("web")).Version.Index) };
+  const { status, body } = await user.ask("POST /services/web/update", { query, body: binding("/srv/b") });
+  t.is(status, 200);
+  t.regex(JSON.stringify(body), /switches from \/srv\/a to \/srv\/b at \/data; .* data stays in \/srv\/a/);
+});

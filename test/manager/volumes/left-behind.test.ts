@@ -186,6 +186,25 @@ for (const [what, name, draft, problems] of [
   });
 }
 
+for (const [what, name, draft, warning] of [
+  [
+    "with a new volume",
+    "shop_new",
+    inStack("shop", "rows"),
+    /^this service starts without data, and no service mounts volume shop_data on node a any more; [^\n]*$/,
+  ],
+  ["with that volume", "shop_new", inStack("shop", "data"), /^$/],
+  ["without volumes", "shop_new", { ...inStack("shop", "rows"), volumes: [] }, /^$/],
+  ["of another stack", "blog_new", inStack("blog", "rows"), /^$/],
+] as const) {
+  test(`the leader ${warning.source === "^$" ? "does not name" : "names"} a removed service's volume to a new service ${what}`, async (t) => {
+    const world = await VolumeWorld.of(t);
+    await world.deploy("shop_old", inStack("shop", "data"));
+    await world.remove("shop_old");
+    t.regex(await change(world, name, draft), warning);
+  });
+}
+
 for (const [minutes, problems] of [
   [1, ["shop_data on a for store_db"]],
   [60, []],

@@ -1,6 +1,7 @@
 /** Tests the defaults that keep a service with its files: when it is scaled up, when it has written to a directory, and when its files are shared. */
 
 import test, { type ExecutionContext } from "ava";
+import { NodeSpec_Availability as Availability } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import {
   Mount_Type as MountType,
   UpdateConfig_UpdateOrder as Order,
@@ -153,6 +154,64 @@ test("a tie holds through a failure, a new leader, one of Docker's nodes, scalin
   t.deepEqual(world.nodesOf("web"), [node]);
 });
 
+test("a drain waits for a node that is up and slow to answer", async (t) => {
+  const world = await worldOf(t);
+  await world.write("web", WEB);
+  const node = upload(world);
+  world.silent.add(node);
+  await world.changeNode(node, (one) => ({ ...one, spec: { ...one.spec!, availability: Availability.DRAIN } }));
+  await world.pass(30_000);
+  world.silent.clear();
+  await world.pass(10_000);
+  t.deepEqual(world.nodesOf("web"), []);
+  t.like(directories(world), [{ nodeId: node, isTied: true }]);
+});
+
+for (const [what, rows, looks] of [
+  ["an empty directory", [], 4],
+  ["a directory with old files", ["old"], 1],
+] as const) {
+  test(`${what} is looked into seldom after a day, and afresh for a drain`, async (t) => {
+    const world = await worldOf(t);
+    await world.write("web", WEB);
+    const node = world.nodesOf("web")[0]!;
+    world.put(node, UPLOADS, { rows: [...rows] });
+    await world.pass(24 * 3_600_000);
+    const before = world.looks;
+    await world.pass(60_000);
+    t.is(world.looks - before, looks);
+    upload(world);
+    await world.setNode(node, "drained");
+    t.deepEqual(world.nodesOf("web"), []);
+    t.like(directories(world), [{ nodeId: node, isTied: true }]);
+  });
+}
+
+const RENAMES: Readonly<Record<string, readonly [(world: VolumeWorld) => Promise<void>, SpecDraft, boolean]>> = {
+  "a removed service": [(world) => world.remove("web"), WEB, true],
+  "a stopped service": [(world) => world.write("web", { ...WEB, replicas: 0 }), WEB, true],
+  "a service that runs": [async () => {}, WEB, false],
+  "a removed service, if it is constrained to another node": [
+    (world) => world.remove("web"),
+    { ...WEB, task: on("b") },
+    false,
+  ],
+  "a removed service, if it has two replicas": [(world) => world.remove("web"), { ...WEB, replicas: 2 }, false],
+};
+
+for (const [what, [end, draft, stays]] of Object.entries(RENAMES)) {
+  test(`a service of another name ${stays ? "stays" : "does not stay"} with the directory of ${what}`, async (t) => {
+    const world = await worldOf(t);
+    await world.write("web", { ...WEB, task: on("c") });
+    upload(world);
+    await world.pass(3000);
+    await end(world);
+    await world.write("app", draft);
+    t.is(world.running("app").length, draft.replicas ?? 1);
+    t.is(world.nodesOf("app").includes("c"), stays);
+  });
+}
+
 test("a new service of the name is free once the files are deleted", async (t) => {
   const world = await worldOf(t);
   await world.write("web", WEB);
@@ -258,6 +317,18 @@ for (const how of ["down", "drained"] as const) {
     t.regex((await world.volumes.pins.unpin(UPLOADS)).at(-1)!, /^the files of service web stay in \/srv\/uploads/);
     await world.pass(10_000);
     t.is(world.nodesOf("web").filter((one) => one !== node).length, 1);
+  });
+}
+
+for (const filled of [undefined, "c"]) {
+  test(`empty files on the nodes are no copies to choose from, ${filled ? "beside one with data" : "when all are empty"}`, async (t) => {
+    const world = await worldOf(t);
+    const name = "hostdir--srv--app.db";
+    for (const node of ["a", "b", "c"]) world.put(node, name, { isFile: true, rows: node === filled ? ["old"] : [] });
+    const volumes = [{ type: MountType.BIND, source: "/srv/app.db", target: "/app.db" }];
+    await world.write("web", { volumes, labels: { "tswarm.volume.pin": "/app.db" } });
+    const holder = world.pin(name)!.nodeId;
+    t.deepEqual([world.nodesOf("web"), holder], [[holder], filled ?? holder]);
   });
 }
 

@@ -90,7 +90,8 @@ export function specOf(name: string, draft: SpecDraft = {}): ServiceSpec {
 
 export const on = (node: string): SpecDraft["task"] => ({ placement: { constraints: [`node.hostname==${node}`] } });
 
-export interface Copy extends Partial<Pick<NodeVolume, "driver" | "options" | "labels" | "copyId" | "users">> {
+export interface Copy
+  extends Partial<Pick<NodeVolume, "driver" | "options" | "labels" | "copyId" | "users" | "isFile">> {
   /** The ids of the tasks that have run on the copy. */
   rows: string[];
 }
@@ -111,6 +112,8 @@ export class VolumeWorld {
   /** Called before each step of a move. It may throw, or return false to leave the step unfinished. */
   onStep: (request: TransferStepRequest) => boolean | undefined = () => true;
   readonly logged: string[] = [];
+  /** How often nodes have looked into directories. */
+  looks = 0;
   volumes!: LeaderVolumes;
   rebalancer!: Rebalancer;
   #loops: readonly ControlLoop[] = [];
@@ -191,7 +194,7 @@ export class VolumeWorld {
   /** Returns the warnings about a specification. @throws StatusError for one that would be refused */
   async check(serviceId: string, spec: ServiceSpec): Promise<readonly string[]> {
     const answer = await checkService(writeContext(this.store, "a"), { serviceId, spec }, this.volumes.surveyor);
-    return answer.warnings;
+    return [...answer.warnings, ...(answer.guesses?.all ?? [])];
   }
 
   /** Creates or updates a service. */
@@ -368,6 +371,7 @@ export class VolumeWorld {
 
   /** A directory is the copy with its volume's name. A row "written" stands for a file that is newer than the service. */
   #files({ nodeId, paths }: FindDirectoriesRequest): FindDirectoriesResponse {
+    this.looks++;
     const rows = (path: string) => this.disks.get(nodeId)!.get(directoryVolumeName(path))?.rows ?? [];
     const files = {
       onDisk: paths,

@@ -6,6 +6,7 @@ import type { Service, Task } from "../../../../api/generated/docker/swarmkit/v1
 import type { ServiceSpec } from "../../../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../../../api/generated/docker/swarmkit/v1/types.js";
 import type { WrittenDirectory } from "../../../../api/generated/tswarm/v1/volume_pins.js";
+import { nodeMatches } from "../../../../model/constraint.js";
 import { isDisposable } from "../../../../model/volumes/image-volumes.js";
 import { unpinnedBinds } from "../../../../model/volumes/unpinned-data.js";
 import { cleanPath, directoryOf, systemPathReason } from "../../../../model/volumes/volume-directories.js";
@@ -15,6 +16,7 @@ import { nodeNameOf, serviceName } from "../../../calls/names.js";
 import { mayBeginDefault } from "../../../derived-defaults.js";
 import { createdMs } from "../../../orchestrator/slot.js";
 import { addExtension, jsonCodec, Records, type RecordWriter } from "../../../resource-records.js";
+import { readConstraints } from "../../../scheduler/requirements.js";
 import { isWanted, stateOf } from "../../../task-rules/task-life.js";
 
 export interface DirectoryTie {
@@ -128,10 +130,31 @@ export function waitingTask(read: StoreReader, { id }: Service): Task | undefine
 /** Lets the directories of a service that is being written tie it from now on. */
 export function beginTies(tx: RecordWriter, service: Service): void {
   if (tiePaths(service.id, service.spec).length === 0 || !mayBeginDefault(tx)) return;
+  const inherited = tx.get("service", service.id) ? [] : tiesUnderOtherNames(tx, service);
   changeDirectories(tx, serviceName(service), ({ ties }) => ({
     isChanged: true,
-    ties: ties.map((tie) => (tie.state === "untied" ? { ...tie, state: "tied" } : tie)),
+    ties: [...ties, ...inherited].map((tie) => (tie.state === "untied" ? { ...tie, state: "tied" } : tie)),
   }));
+}
+
+/**
+ * Finds the directories that a new service mounts, and that a removed or stopped one has written to, as before a rename. A path counts only if just
+ * one of the nodes that suit the service is known to have data there.
+ */
+function tiesUnderOtherNames(read: StoreReader, service: Service): readonly DirectoryTie[] {
+  if ((tasksAtOnce(service.spec) ?? 0) > 1) return [];
+  const constraints = readConstraints(service.spec?.task?.placement?.constraints ?? []) ?? [];
+  const suits = ({ nodeId, state }: DirectoryTie): boolean => {
+    const node = read.get("node", nodeId);
+    return state !== "left" && node !== undefined && nodeMatches(constraints, node);
+  };
+  const isUnused = ({ serviceId }: DirectoryTie): boolean => !tasksAtOnce(read.get("service", serviceId)?.spec);
+  const own = writtenBy(read, service).map(({ path }) => path);
+  const known = DIRECTORIES.all(read).flatMap(({ ties }) => ties.filter(suits));
+  return [...new Set(tiePaths(service.id, service.spec))].flatMap((path) => {
+    const ties = own.includes(path) ? [] : known.filter((tie) => tie.path === path);
+    return new Set(ties.map(({ nodeId }) => nodeId)).size === 1 ? (ties.find(isUnused) ?? []) : [];
+  });
 }
 
 export function changeDirectories(

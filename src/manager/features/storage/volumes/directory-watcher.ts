@@ -23,6 +23,7 @@ import { nodeNameOf, serviceName } from "../../../calls/names.js";
 import { LEVELS, levelOf } from "../../../cluster-level.js";
 import { mayBeginDefault } from "../../../derived-defaults.js";
 import type { Reconciler } from "../../../loop/control-loop.js";
+import { createdMs } from "../../../orchestrator/slot.js";
 import type { RecordWriter } from "../../../resource-records.js";
 import { readConstraints } from "../../../scheduler/requirements.js";
 import { isOnNode, stateOf } from "../../../task-rules/task-life.js";
@@ -40,10 +41,18 @@ import {
 import { SERVED_SHARES, SOLE_SERVERS } from "./records.js";
 import { isSoleServer, recordShares, recordSoleServer } from "./sole-servers.js";
 
-/** If a node fails within this time after a service's first write, the service starts on another node. */
+/**
+ * If a node fails between a service's first write and the next look, the service starts on another node. Most first writes come soon after a
+ * task's start, so the pause is a share of the task's age, and at least this long.
+ */
 const LOOK_INTERVAL_MS = 2000;
-/** The pause for a directory that is on a share, or that other nodes have too. All nodes are asked about it. */
-const SHARED_INTERVAL_MS = 60_000;
+const SHARE_OF_AGE = 1 / 60;
+/** The longest pause for an empty directory, which is cheap to look into. One with old files is mostly configuration. */
+const EMPTY_INTERVAL_MS = 15_000;
+/** The longest pause. It is also that for a directory that is on a share, or that other nodes have too, about which all nodes are asked. */
+const LONG_INTERVAL_MS = 60_000;
+/** How long a task waits for a node that is up, but does not say what the task's predecessor has written. */
+const ANSWER_LIMIT_MS = 120_000;
 /** A node answers within a second. */
 const ASK_TIMEOUT_MS = 3000;
 const SERVICES_AT_ONCE = 16;
@@ -134,16 +143,19 @@ export class DirectoryWatcher implements Reconciler {
     const own = await this.#ask(nodeId, open.paths, store.clock.now() - timestampMs(service.meta?.createdAt));
     const elsewhere = await this.#filledElsewhere(service, nodeId, own?.written ?? []);
     const paths = own?.written.filter((path) => !elsewhere.has(path)) ?? [];
+    const isAnswered = own?.onDisk.every((path) => own.empty.includes(path) || own.filled.includes(path)) === true;
+    const isOverdue = waiting !== undefined && store.clock.now() - createdMs(waiting) > ANSWER_LIMIT_MS;
+    const isSettled = isAnswered || isOverdue;
     await store.update((tx) => {
       const now = openPaths(tx, service);
       const added = now?.task.nodeId === nodeId ? paths.filter((path) => now.paths.includes(path)) : [];
       if (added.length > 0) addTies(tx, service, nodeId, added);
-      if (waiting && awaitsAnswer(tx, waiting, service))
+      if (waiting && isSettled && awaitsAnswer(tx, waiting, service))
         changeDirectories(tx, serviceName(service), () => ({ askedFor: waiting.id }));
     });
-    if (!isRunning(open.task)) return own ? undefined : SHARED_INTERVAL_MS;
-    const mayBeWritten = own === undefined || own.onDisk.some((path) => !own.written.includes(path));
-    return mayBeWritten ? LOOK_INTERVAL_MS : SHARED_INTERVAL_MS;
+    if (waiting && !isSettled && store.view((read) => awaitsAnswer(read, waiting, service))) return LOOK_INTERVAL_MS;
+    if (!isRunning(open.task)) return own ? undefined : LONG_INTERVAL_MS;
+    return pauseAfter(own, store.clock.now() - createdMs(open.task));
   }
 
   /** Asks the node of a server whether its data is on a share, on which no other host may then start a server. */
@@ -156,7 +168,7 @@ export class DirectoryWatcher implements Reconciler {
     if (answer) await this.#store.update((tx) => recordShares(tx, service.id, answer.shared));
   }
 
-  /** Passes the ties of a removed service to the new one of its name, unless somebody has deleted the files in between. */
+  /** Confirms the ties that a new service has from an earlier one, unless somebody has deleted the files in between. */
   async #checkInherited(service: Service): Promise<void> {
     const inherited = this.#store
       .view((read) => writtenBy(read, service))
@@ -199,6 +211,13 @@ export class DirectoryWatcher implements Reconciler {
       throw error;
     }
   }
+}
+
+/** Returns the pause until the next look into the directories of a running task. */
+function pauseAfter(files: DirectoryFiles | undefined, taskAgeMs: number): number {
+  if (files?.onDisk.every((path) => files.written.includes(path))) return LONG_INTERVAL_MS;
+  const longestMs = files?.empty.length === 0 ? LONG_INTERVAL_MS : EMPTY_INTERVAL_MS;
+  return Math.min(longestMs, Math.max(LOOK_INTERVAL_MS, taskAgeMs * SHARE_OF_AGE));
 }
 
 function isWatched(service: Service | undefined): boolean {

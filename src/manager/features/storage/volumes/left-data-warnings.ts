@@ -130,7 +130,7 @@ function slotWarnings(stored: Service, { service, survey }: SpecChange, read: St
 }
 
 /** A copy that its node has not looked into counts if a task is known to have run on it. */
-function nodesWithFiles(name: string, survey: Survey, read: StoreReader): readonly string[] {
+export function nodesWithFiles(name: string, survey: Survey, read: StoreReader): readonly string[] {
   const { found, silent } = survey(name);
   const pin = PINS.get(read, name);
   const hasRun = (nodeId: string) =>
@@ -146,7 +146,7 @@ function suits({ spec }: Service, nodeId: string, read: StoreReader): boolean {
   return !node || !constraints || nodeMatches(constraints, node);
 }
 
-function nodesText(nodeIds: readonly string[], read: StoreReader): string {
+export function nodesText(nodeIds: readonly string[], read: StoreReader): string {
   const names = nodeIds.map((id) => nodeNameOf(read, id)).sort();
   return `${names.length === 1 ? "node" : "nodes"} ${firstFew(names, MAX_NODES)}`;
 }

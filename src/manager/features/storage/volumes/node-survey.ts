@@ -89,6 +89,14 @@ export class Surveyor {
         nodes.filter(({ id }) => nodeIds.has(id)),
         ask(true),
       );
+      // Somebody has made such a file on each node, so that it can be mounted. Like an empty directory, it is no copy to choose from.
+      for (const [name, copies] of measured.filter(([one, all]) => searched.has(one) && all.size > 1)) {
+        const holder = this.#store.view((read) => PINS.get(read, name)?.nodeId);
+        for (const [nodeId] of [...copies].filter(([id, copy]) => id !== holder && isUnusedEmptyFile(copy))) {
+          copies.delete(nodeId);
+          searched.get(name)!.vacant.add(nodeId);
+        }
+      }
     }
     return (name) => ({
       found: found.get(name) ?? NOT_FOUND,
@@ -113,4 +121,8 @@ export class Surveyor {
       return { volumes: [], isWhole: false };
     }
   }
+}
+
+function isUnusedEmptyFile({ isFile, usage, users }: NodeVolume): boolean {
+  return isFile === true && usage?.sizeBytes === 0 && users.length === 0;
 }

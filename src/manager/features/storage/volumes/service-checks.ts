@@ -18,6 +18,7 @@ import { emptyVolumeWarnings } from "../backups/empty-volume-warnings.js";
 import { backupWarnings } from "../backups/label-checks.js";
 import { changedDefinitions, definitionProblem } from "./definition-check.js";
 import { directoriesOf, directoryProblem, directoryWarnings } from "./directory-checks.js";
+import { renameGuesses, switchedMounts, unmountedVolumes } from "./left-data-guesses.js";
 import { earlierVolumes } from "./left-data-warnings.js";
 import type { Surveyor } from "./node-survey.js";
 import { checkScaleUp } from "./scale-up.js";
@@ -67,7 +68,9 @@ export async function checkService(
   const service = proposed(stored, spec);
   const names = store.view((read) => volumeNamesOf(service, read));
   const earlier = store.view((read) => earlierVolumes({ service, stored }, read));
-  const survey = await surveyor.survey([...new Set([...names, ...earlier])], !stored, "look", true);
+  // Only a deployment says which services it stops. It knows the whole stack, and so need not guess at a rename.
+  const unmounted = stored || stopped ? [] : store.view((read) => unmountedVolumes(service, read));
+  const survey = await surveyor.survey([...new Set([...names, ...earlier, ...unmounted])], !stored, "look", true);
   store.view((read) => checkScaleUp(write, survey, read));
   const found = store.view((read) => [
     ...serviceWarnings(
@@ -78,7 +81,12 @@ export async function checkService(
     ...directoryWarnings(read, service, survey),
     ...backupWarnings(read, service, survey),
   ]);
-  return { warnings: found.map(warningText), waits: { all: found.filter((one) => typeof one !== "string") } };
+  const ofRename = store.view((read) => renameGuesses(service, unmounted, survey, read));
+  return {
+    warnings: found.map(warningText),
+    waits: { all: found.filter((one) => typeof one !== "string") },
+    guesses: { all: [...switchedMounts(stored?.spec, spec), ...ofRename] },
+  };
 }
 
 /** Creates the handler that replaces {@link checkService} while one of Docker's managers leads. */
@@ -86,8 +94,9 @@ export function checkUnderDockerLeader(context: ControlContext): UntypedHandleCa
   return control(context, ({ serviceId, spec }: CheckServiceRequest) => {
     if (!spec) throw invalidArgument("invalid argument: service spec is missing");
     const { features, store } = context;
-    store.view((read) => checkUnderDocker(read, { spec, before: read.get("service", serviceId)?.spec, features }));
-    return { warnings: [] };
+    const before = store.view((read) => read.get("service", serviceId)?.spec);
+    store.view((read) => checkUnderDocker(read, { spec, before, features }));
+    return { warnings: [], guesses: { all: switchedMounts(before, spec) } };
   });
 }
 
