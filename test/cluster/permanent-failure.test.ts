@@ -55,5 +55,13 @@ test("a command stops waiting when convergence is impossible, and reports why", 
       t.regex(oneLine(stderr), expected, name);
       cluster.control(["service", "rm", name]);
     }
+
+    const statusOf = (line: string) => cluster.outcome(line.split(" ")).status;
+    cluster.control([...CREATE, "--detach", "--name", "migrate", "--restart-condition", "none", "--", "true"]);
+    await cluster.until("it has run", () => /Complete/.test(cluster.control(["service", "ps", "migrate"])));
+    t.is(statusOf("service update --force migrate"), 0, "an update whose task completes has succeeded");
+    const state = () => cluster.control(["service", "inspect", "--format", "{{.UpdateStatus.State}}", "migrate"]);
+    await cluster.until("the update has completed", () => state().trim() === "completed");
+    t.is(statusOf("why migrate"), 0);
   });
 });

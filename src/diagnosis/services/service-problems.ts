@@ -10,7 +10,7 @@ import { waitsForRoute } from "../../model/ingress/silent-routes.js";
 import { isScheduled } from "../../model/schedules/labels.js";
 import { withoutValues } from "../../model/secrets/hidden-values.js";
 import { isJob } from "../../model/service-spec.js";
-import { mayFinish } from "../../model/stacks/runs-once.js";
+import { hasSucceeded, mayFinish } from "../../model/stacks/runs-once.js";
 import { isStoppedByUser } from "../../model/stacks/user-stop.js";
 import { splitOutput } from "../../model/status/program-output.js";
 import { quoteOf, readUpdate } from "../../model/status/update-report.js";
@@ -288,6 +288,12 @@ function pausedCause(serviceCase: ServiceCase): Pick<Problem, "cause" | "output"
     const { text, output } = failureCause(serviceCase, task);
     return { cause: `a new task failed: ${text}`, output, command, taskId: task.id };
   }
+  // Docker's leader pauses for such a task, and --force would repeat its work.
+  if (task && hasSucceeded(task))
+    return {
+      cause: "a new task has completed with status 0, so the update can be resumed",
+      command: updateService(name),
+    };
   const shown = (text: string): string => readable(snapshot, withoutValues(text, service.spec?.task, name));
   const { text, output } = splitOutput(quoteOf(report) ?? "");
   const cause = readable(snapshot, describeUpdate(report, { quote: () => shown(text) }));

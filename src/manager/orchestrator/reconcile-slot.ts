@@ -5,7 +5,7 @@ import { TaskState, UpdateStatus_UpdateState as UpdateState } from "../../api/ge
 import { seriesLabels } from "../../model/failure-series.js";
 import { preStopRequest } from "../../model/hooks/early-pre-stop.js";
 import { EVICTED_LABEL, NOT_RESTARTED_LABEL } from "../../model/labels/task-label.js";
-import { hasFinished } from "../../model/stacks/runs-once.js";
+import { hasSucceeded } from "../../model/stacks/runs-once.js";
 import { plainStep } from "../../model/status/task-report.js";
 import { isJobDone } from "../../model/task-states.js";
 import { hasEnded, isOver, isWanted, stateOf } from "../task-rules/task-life.js";
@@ -101,7 +101,7 @@ function reconcileSeveral(
   const handOver = () => oneStep([...shutdowns, ...alive.flatMap((task) => stopFor(task, current, rules, context))]);
   const silentPorts = (task: Task) => silentPortCount(task, context);
   const isBehind = alive.some((task) => serves(task) && silentPorts(task) < silentPorts(current));
-  if (hasFinished(current) || (isUp(current, context) && !isBehind)) return handOver();
+  if (hasSucceeded(current) || (isUp(current, context) && !isBehind)) return handOver();
   // The old task is up, and its replacement is not needed or is out of date itself, as after a rollback or when a node has come back.
   const good = alive.findLast((task) => isUp(task, context) && (rules.isClean(task) || !rules.isClean(current)));
   if (good && !isRebalanced(current)) {

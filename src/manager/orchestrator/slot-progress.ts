@@ -4,7 +4,7 @@ import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { pausesOnPreStop } from "../../model/hooks/early-pre-stop.js";
 import { checkResults, fails } from "../../model/ingress/check-results.js";
 import { readinessOf } from "../../model/readiness/readiness.js";
-import { hasFinished } from "../../model/stacks/runs-once.js";
+import { hasSucceeded } from "../../model/stacks/runs-once.js";
 import { type CrashTolerance, judgeEnd } from "../../model/verdict/crashes.js";
 import { awaitedSibling } from "../../model/volumes/surplus-replicas.js";
 import { hasEnded, isWanted, stateOf } from "../task-rules/task-life.js";
@@ -110,7 +110,7 @@ function progressOfInherited(slot: Slot, rules: ProgressRules, context: ClusterC
   const task = currentTask(slot);
   if (task && !rules.isClean(task)) return progressOfOther(slot, rules, context);
   const last = task ?? newestTask(slot)!;
-  if (hasFinished(last) && rules.isClean(last)) return settled({ progressMs: changedMs(last) }, context);
+  if (hasSucceeded(last) && rules.isClean(last)) return settled({ progressMs: changedMs(last) }, context);
   if (!task || hasEnded(task) || !isOnTrialIn(task, rules.update)) return OLD_IDLE;
   const changed = changedMs(task);
   if (isAvailable(task, context)) return settled({ watchedFromMs: changed, progressMs: changed }, context);
@@ -218,7 +218,7 @@ export function meaningOfEnd(slot: Slot, task: Task, rules: ProgressRules): Retu
   const { lastUpdate, settings } = rules;
   if (lastUpdate === undefined || !hasEnded(task) || !isWanted(task)) return undefined;
   const isRetry = slot.tasks.some((one) => isExcusedIn(one, lastUpdate)) && rules.isClean(task);
-  if (!(isMadeBy(task, lastUpdate) || isRetry) || wasInterrupted(task) || hasFinished(task)) return undefined;
+  if (!(isMadeBy(task, lastUpdate) || isRetry) || wasInterrupted(task) || hasSucceeded(task)) return undefined;
   const upMs = upSinceMs(slot, task);
   const isEarly = upMs === undefined || changedMs(task) - upMs <= settings.monitorMs;
   return judgeEnd(

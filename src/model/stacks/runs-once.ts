@@ -20,16 +20,25 @@ export function isComposeServer(spec: Version = {}): boolean {
   return hasComposeMeaning(spec.annotations?.labels) && hasClients(spec);
 }
 
-/** Whether the service has done its work when it exits with 0, as under Compose. */
-export function mayFinish(spec: Version = {}): boolean {
-  const isRestarted = (spec.task?.restart?.condition ?? Restart.ANY) === Restart.ANY;
-  return !isRestarted && hasComposeMeaning(spec.annotations?.labels) && !hasClients(spec);
+/** Whether an exit with 0 is a success of the service's update: nothing restarts the task, and no client misses it. */
+export function mayComplete(spec: Version = {}): boolean {
+  return (spec.task?.restart?.condition ?? Restart.ANY) !== Restart.ANY && !hasClients(spec);
 }
 
-/** See {@link mayFinish}. A program that was told to stop is never COMPLETE, whatever its exit status. */
-export function hasFinished(task: Task): boolean {
+/** Whether the service has done its work when it exits with 0, as under Compose. */
+export function mayFinish(spec: Version = {}): boolean {
+  return mayComplete(spec) && hasComposeMeaning(spec.annotations?.labels);
+}
+
+/** See {@link mayComplete}. A program that was told to stop is never COMPLETE, whatever its exit status. */
+export function hasSucceeded(task: Task): boolean {
   if (!isComplete(task) || task.jobIteration) return false;
-  return mayFinish({ annotations: task.serviceAnnotations, task: task.spec, endpoint: task.endpoint?.spec });
+  return mayComplete({ annotations: task.serviceAnnotations, task: task.spec, endpoint: task.endpoint?.spec });
+}
+
+/** See {@link mayFinish}. */
+export function hasFinished(task: Task): boolean {
+  return hasSucceeded(task) && hasComposeMeaning(task.serviceAnnotations?.labels);
 }
 
 /** Whether an earlier version of a service has run to its end, so that a return to it would repeat its work. */

@@ -3,7 +3,7 @@
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Trial } from "../../api/generated/tswarm/v1/verdicts.js";
-import { mayFinish } from "../../model/stacks/runs-once.js";
+import { mayComplete, mayFinish } from "../../model/stacks/runs-once.js";
 import { describeUpdateFailure } from "../../model/status/update-wording.js";
 import { judge } from "../../model/verdict/judge.js";
 import type { FailedVerdict } from "../../model/verdict/verdict.js";
@@ -58,8 +58,10 @@ export async function untilConverged(
   const attempt = async () => {
     const seen = await view(withFailover(connection, polling), awaited, nodeNames);
     onView?.(seen);
-    const progress = mayFinish(seen.service.spec) ? progressOf(seen) : assess(seen);
     const { service } = seen;
+    // Whoever creates a service that ends is told of jobs. An update that has run its task has done what was asked.
+    const countsCompleted = service.previousSpec ? mayComplete(service.spec) : mayFinish(service.spec);
+    const progress = countsCompleted ? progressOf(seen) : assess(seen);
     const nowMs = polling.now();
     const verdict = judge({ service, isConverged: progress.converged, tasks: taskFacts(seen, progress) }, nowMs, trial);
     trial = verdict.trial;

@@ -3,6 +3,7 @@ import type { Service } from "../../../src/api/generated/docker/swarmkit/v1/obje
 import {
   UpdateConfig_FailureAction as FailureAction,
   UpdateConfig_UpdateOrder as Order,
+  RestartPolicy_RestartCondition as Restart,
   UpdateStatus_UpdateState as UpdateState,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import {
@@ -151,6 +152,19 @@ test("a task that ends too soon after it came up has failed, also when it is don
     ),
   );
 });
+
+for (const condition of [Restart.NONE, Restart.ON_FAILURE]) {
+  test(`a task that completes under the restart condition ${Restart[condition]} has not failed`, (t) => {
+    const once = taskSpec("two", { restart: { condition } });
+    const done = (slot: number) => young(slot, { spec: once, state: "COMPLETE" });
+    const steps = (update: Config["update"], tasks: readonly TaskRow[]) =>
+      lines(reconcile(service(update, UPDATING, { task: once }), tasks));
+    t.deepEqual(steps({}, [stopped(1), done(1), old(2), old(3)]), ["create 2 READY", "new1 → SHUTDOWN"]);
+    const ended = [1, 2, 3].map((slot) => ({ ...done(slot), wanted: "SHUTDOWN" }) as const);
+    t.deepEqual(steps({ failureAction: FailureAction.ROLLBACK }, ended), ["update completed"]);
+    t.true(steps({ order: Order.START_FIRST }, [old(1), done(1), old(2), old(3)]).includes("old1 → SHUTDOWN"));
+  });
+}
 
 test("failures are tolerated up to a share of all slots that are updated", (t) => {
   const half = service({ maxFailureRatio: 0.5 }, UPDATING);
