@@ -43,7 +43,7 @@ import { missingServices, releaseProblems } from "./stacks/release-problems.js";
 import { anonymousProblem } from "./volumes/anonymous-volumes.js";
 import { backupProblems } from "./volumes/backup-problems.js";
 import { emptyVolumeProblems } from "./volumes/empty-volumes.js";
-import { keptVolumeProblem } from "./volumes/kept-volumes.js";
+import { displacedVolumeProblems, keptVolumeProblem } from "./volumes/kept-volumes.js";
 import { moveProblems } from "./volumes/move-problems.js";
 import { secondServerProblems } from "./volumes/second-servers.js";
 import { writerProblem } from "./volumes/two-writers.js";
@@ -125,7 +125,12 @@ export const KINDS = table({
   "notification-failed": { inCluster: notificationProblems },
   "client-certificate": { inCluster: expiringClientProblems },
   "volume-started-empty": { inCluster: emptyVolumeProblems },
-  "volume-left-behind": { inCluster: leftVolumeProblems },
+  "volume-left-behind": {
+    inCluster: (snapshot, nowMs) => [
+      ...leftVolumeProblems(snapshot, nowMs),
+      ...displacedVolumeProblems(snapshot, nowMs),
+    ],
+  },
   "move-stuck": { inCluster: moveProblems },
   "move-failed": { isEvent: true },
   "backup-fault": { inCluster: backupProblems, area: "backups" },

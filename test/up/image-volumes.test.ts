@@ -2,8 +2,10 @@
 import test from "ava";
 import { type KeptRecord, planKept } from "../../src/agent/volumes/kept-plan.js";
 import { Mount, Mount_Type as MountType } from "../../src/api/generated/docker/swarmkit/v1/types.js";
-import { keptVolumeProblem } from "../../src/diagnosis/volumes/kept-volumes.js";
+import { ListPinsResponse } from "../../src/api/generated/tswarm/v1/volume_pins.js";
+import { displacedVolumeProblems, keptVolumeProblem } from "../../src/diagnosis/volumes/kept-volumes.js";
 import { IMAGE_VOLUME_LABEL, KEPT_MS, lastingMounts } from "../../src/model/volumes/image-volumes.js";
+import { pruneNeeds, volumeNeeds } from "../../src/model/volumes/volume-needs.js";
 import { slotUser, volumeUses } from "../../src/model/volumes/volume-use.js";
 import { mountsOf } from "../../src/model/workload.js";
 import { snapshotOf } from "../../src/operations/snapshot/cluster-snapshot.js";
@@ -119,7 +121,39 @@ for (const [what, mounts, taskFacts, isNamed] of [
     const snapshot = { ...objects, filledCopies: { ...NO_COPIES, kept: THREE } };
     const problem = keptVolumeProblem({ snapshot, service: db, nowMs: NOW_MS });
     t.deepEqual(problem?.cause.match(/\w{64}/g), isNamed ? [hex("a"), hex("c")] : undefined);
+    if (problem) t.regex(problem.cause, /hides what the new task has written/);
     if (problem) t.regex(JSON.stringify(problem.command), /"--mount-add","source=a{64},target=\/data,/);
+  });
+}
+
+for (const [what, mounts, endedMs, expected] of [
+  ["one that was brought back", [ofImage(hex("a"))], NOW_MS - 1, [hex("b")]],
+  ["one that was brought back for some replicas", [ofImage(`{{if x}}${hex("a")}{{end}}`)], NOW_MS - 1, [hex("b")]],
+  ["one that was brought back a week ago", [ofImage(hex("a"))], NOW_MS - KEPT_MS - 1, []],
+  ["a new anonymous one", [], NOW_MS - 1, []],
+] as const) {
+  test(`why ${expected.length > 0 ? "names" : "does not name"} a volume that is displaced by ${what}`, (t) => {
+    const db = service("db", { runtime: { $case: "container", value: { image: "db", mounts: [...mounts] } } });
+    const objects = snapshotOf({ nodes: [node("h1")], services: [db], tasks: [task(db)] });
+    const filledCopies = { ...NO_COPIES, kept: [kept("a", endedMs - 1, 900), kept("b", endedMs, 5)] };
+    const problems = displacedVolumeProblems({ ...objects, filledCopies }, NOW_MS);
+    t.deepEqual(
+      problems.map(({ subject }) => subject.name),
+      [...expected],
+    );
+    t.true(problems.every(({ affected }) => affected?.[0]?.id === db.id));
+  });
+}
+
+for (const [what, name, hasData, isSpared] of [
+  ["a replica's own volume", hex("a"), true, true],
+  ["an anonymous volume without data", hex("a"), false, false],
+  ["a named volume", "data", true, false],
+] as const) {
+  test(`once its service is gone, a prune ${isSpared ? "spares" : "may delete"} ${what}`, (t) => {
+    const pins = ListPinsResponse.fromPartial({ pins: [{ name, nodeId: "h1", hasData }] });
+    t.is(pruneNeeds(pins)(name, "h1") !== undefined, isSpared);
+    t.is(volumeNeeds(pins)(name, "h1"), undefined, "it can be removed by name");
   });
 }
 

@@ -111,6 +111,13 @@ export class KeptVolumes {
     return new Map(largestAndLast(open).flatMap((group) => group.map((one) => [one.name, one] as const)));
   }
 
+  /** Selects the volumes that no prune may delete, because tasks have written to them. @throws EngineError */
+  async written(names: readonly string[]): Promise<readonly string[]> {
+    if (!names.some((name) => ANONYMOUS_NAME.test(name))) return [];
+    await this.#turns.run(() => this.#look());
+    return names.filter((name) => this.#records.has(name));
+  }
+
   /** Deletes the volumes that are too old, and those that are neither the last nor the largest. @throws EngineError */
   async sweep(): Promise<void> {
     const { client, tasks, folder } = this.#options;
@@ -182,7 +189,8 @@ export class KeptVolumes {
     const request = { path: `/containers/${containerId}/json` };
     const container = await client.json<InspectedContainer>(request).catch(ignoreGone);
     const labels = container?.Config.Labels ?? {};
-    if (!container) return [];
+    // A prune has removed the container, so any of the recorded volumes may be its own.
+    if (!container) return [...this.#records.keys()];
     const taskId = taskIdOfContainer(labels, container.Name) ?? "";
     const task = known ?? tasks().find(({ id }) => id === taskId);
     const [service = "", replica = ""] = labels[TASK_NAME_LABEL]?.split(".") ?? [];

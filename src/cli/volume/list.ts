@@ -22,7 +22,8 @@ const listVolumes: Action = async (invocation) => {
   const fits = readVolumeFilters(flags.texts("--filter"));
   const connection = await invocation.connect();
   const isQuiet = flags.isSet("--quiet");
-  const query = { node: flags.value("--node", nonEmpty), withUsage: !isQuiet };
+  const withFiles = flags.texts("--filter").some((text) => /^dangling=/i.test(text)) || undefined;
+  const query = { node: flags.value("--node", nonEmpty), withUsage: !isQuiet, withFiles };
   const [{ volumes, problems, nodes, pins }, asked] = await Promise.all([
     findKnownVolumes(connection, query),
     isQuiet ? undefined : askForBackups(connection),
@@ -30,7 +31,8 @@ const listVolumes: Action = async (invocation) => {
   const backups = volumeStatuses(asked?.overview);
   const backupOf = (volume: KnownVolume) => statusOfCopy(backups, volume);
   const whyNeeded = pruneNeeds(pins);
-  const isDangling = ({ users, name, nodeId }: KnownVolume) => users.length === 0 && !whyNeeded(name, nodeId);
+  const isDangling = ({ users, kept, name, nodeId }: KnownVolume) =>
+    users.length === 0 && !kept && !whyNeeded(name, nodeId);
   // Bare names are passed on to commands that act on volumes, so only those that exist are printed.
   const rows = volumes.filter((volume) => fits(volume, isDangling(volume)) && (volume.isListed || !isQuiet));
   const nowMs = invocation.terminal.now();

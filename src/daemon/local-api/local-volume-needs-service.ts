@@ -2,8 +2,13 @@
 import { type Client, type ServiceError, status } from "@grpc/grpc-js";
 import { ImageNeedsService, LocalImageNeedsService } from "../../api/generated/tswarm/v1/images.js";
 import { LocalNodeState } from "../../api/generated/tswarm/v1/node.js";
-import { LocalVolumeNeedsService, VolumeNeedsService } from "../../api/generated/tswarm/v1/volume_needs.js";
+import {
+  type ListNeededRequest,
+  LocalVolumeNeedsService,
+  VolumeNeedsService,
+} from "../../api/generated/tswarm/v1/volume_needs.js";
 import type { Log } from "../../log/log.js";
+import { HAS_TASK_FILES } from "../../model/volumes/volume-needs.js";
 import { callUnary, type UnaryMethod } from "../../rpc/client-call.js";
 import { unary } from "../../rpc/server-call.js";
 import { StatusError, unavailable } from "../../rpc/status-error.js";
@@ -17,29 +22,31 @@ export interface AskingNode {
   info(): Promise<{ readonly state: LocalNodeState }>;
   /** Connects to the manager of the agent's session; undefined until the agent has started. @throws Error before the first session */
   connectManager(): { readonly client: Client; readonly release: () => void } | undefined;
+  /** Selects the anonymous volumes in which this node's tasks have left files. The leader does not know most of them. */
+  writtenVolumes(names: readonly string[]): Promise<readonly string[]>;
 }
 
 export function localVolumeNeedsService(node: AskingNode, log: Log): LocalService {
+  const askLeader = relay(node, VolumeNeedsService.listNeeded, { reasons: {} });
   const handlers = {
-    listNeeded: relay(node, log, VolumeNeedsService.listNeeded, { reasons: {} }),
-    forgetCopies: relay(node, log, VolumeNeedsService.forgetCopies, {}),
+    listNeeded: unary(async (request: ListNeededRequest) => {
+      const written = request.isByName ? [] : await node.writtenVolumes(request.names);
+      const { reasons } = await askLeader(request);
+      return { reasons: { ...Object.fromEntries(written.map((name) => [name, HAS_TASK_FILES])), ...reasons } };
+    }, log),
+    forgetCopies: unary(relay(node, VolumeNeedsService.forgetCopies, {}), log),
   };
   return localService(LocalVolumeNeedsService, handlers, log);
 }
 
 export function localImageNeedsService(node: AskingNode, log: Log): LocalService {
-  const listNamed = relay(node, log, ImageNeedsService.listNamed, { images: [] });
+  const listNamed = unary(relay(node, ImageNeedsService.listNamed, { images: [] }), log);
   return localService(LocalImageNeedsService, { listNamed }, log);
 }
 
 /** @param nothing the answer in no cluster, and under Docker's leader */
-function relay<Request, Response>(
-  node: AskingNode,
-  log: Log,
-  method: UnaryMethod<Request, Response>,
-  nothing: Response,
-) {
-  return unary(async (request: Request) => {
+function relay<Request, Response>(node: AskingNode, method: UnaryMethod<Request, Response>, nothing: Response) {
+  return async (request: Request): Promise<Response> => {
     let manager: ReturnType<AskingNode["connectManager"]>;
     try {
       manager = node.connectManager();
@@ -54,5 +61,5 @@ function relay<Request, Response>(
     }
     if ((await node.info()).state === LocalNodeState.NODE_INACTIVE) return nothing;
     throw unavailable("this node has no connection to the cluster yet");
-  }, log);
+  };
 }

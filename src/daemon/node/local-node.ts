@@ -89,6 +89,10 @@ export class LocalNode implements LocalNodeHost, MigratingHost {
     return this.#node?.agent?.connectManager();
   }
 
+  async writtenVolumes(names: readonly string[]): Promise<readonly string[]> {
+    return this.#node?.agent?.volumes.kept?.written(names) ?? [];
+  }
+
   get tasks(): LocalTasks | undefined {
     return this.#node?.agent?.tasks;
   }

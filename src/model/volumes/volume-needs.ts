@@ -6,11 +6,14 @@ import {
   type VolumePin,
 } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { firstFew } from "../text/format.js";
+import { ANONYMOUS_NAME } from "./unpinned-data.js";
 
 /** How long the source of a move keeps the old copy. */
 export const OLD_COPY_KEPT_MS = 24 * 60 * 60 * 1000;
 /** What follows a volume's name in that of the copy which a restore has replaced, before the time. */
 export const BEFORE_RESTORE = ".before-restore-";
+/** Why a prune spares an anonymous volume, which may be a database's only copy. */
+export const HAS_TASK_FILES = "it has files that a task has written";
 /** How many services a reason names, which keeps it on one line. */
 const MAX_NAMED = 3;
 
@@ -42,12 +45,15 @@ export function volumeNeeds({
     (isKeptByRestore(name) ? "it has the data from before a restore" : undefined);
 }
 
-/** As {@link volumeNeeds}, for prunes and lists of dangling volumes, which also spare what a rollback or a project needs. */
+/** As {@link volumeNeeds}, for prunes and lists of dangling volumes, which also spare what a rollback, a project or a replica needs. */
 export function pruneNeeds(pins: ListPinsResponse): ReturnType<typeof volumeNeeds> {
   const whyNeeded = volumeNeeds(pins);
   const kept = new Set(pins.kept?.names);
+  const written = new Set(pins.pins.flatMap(({ name, hasData }) => (hasData && ANONYMOUS_NAME.test(name) ? name : [])));
   return (name, nodeId) =>
-    whyNeeded(name, nodeId) ?? (kept.has(name) ? "a rollback or a project may need it" : undefined);
+    whyNeeded(name, nodeId) ??
+    (kept.has(name) ? "a rollback or a project may need it" : undefined) ??
+    (written.has(name) ? HAS_TASK_FILES : undefined);
 }
 
 /** Returns a function that tells whether a volume is being restored, or is being filled for that. */

@@ -21,12 +21,13 @@ export async function findVolumes(
   nodes: readonly Node[],
   name = "",
   withUsage = false,
+  withFiles?: true,
 ): Promise<VolumeListing> {
   const volumes: LocatedVolume[] = [];
   const problems: string[] = [];
   const silentNodeIds = new Set<string>();
   const list = ({ id }: Node) =>
-    connection.call(VolumeAccessService.list, { nodeId: id, name, withUsage: withUsage || undefined });
+    connection.call(VolumeAccessService.list, { nodeId: id, name, withUsage: withUsage || undefined, withFiles });
   for (const reply of await askEachNode(nodes, list)) {
     const { location } = reply;
     if ("answer" in reply) volumes.push(...reply.answer.volumes.map((volume) => ({ ...volume, ...location })));
@@ -48,6 +49,8 @@ export interface VolumeQuery {
   /** The name of the volumes; all when absent. */
   readonly name?: string;
   readonly withUsage: boolean;
+  /** Whether the nodes say which volumes have files, and which anonymous ones they keep. */
+  readonly withFiles?: true | undefined;
 }
 
 export interface KnownListing extends VolumeListing {
@@ -59,10 +62,13 @@ export interface KnownListing extends VolumeListing {
 /** Asks the nodes for their volumes, and the leader what they are to the cluster. */
 export async function findKnownVolumes(
   connection: Connection,
-  { node, name = "", withUsage }: VolumeQuery,
+  { node, name = "", withUsage, withFiles }: VolumeQuery,
 ): Promise<KnownListing> {
   const nodes = await nodesToAsk(connection, node);
-  const [listing, pins] = await Promise.all([findVolumes(connection, nodes, name, withUsage), listPins(connection)]);
+  const [listing, pins] = await Promise.all([
+    findVolumes(connection, nodes, name, withUsage, withFiles),
+    listPins(connection),
+  ]);
   const known = knownVolumes({ ...listing, nodes, isWholeCluster: node === undefined }, pins);
   return { ...listing, volumes: known.filter((volume) => name === "" || volume.name === name), nodes, pins };
 }

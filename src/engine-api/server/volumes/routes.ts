@@ -1,6 +1,7 @@
 /** Routes below `/volumes`, which keep the node's engine from removing needed volumes, and from accepting misplaced labels. */
 import { LocalVolumeNeedsService } from "../../../api/generated/tswarm/v1/volume_needs.js";
 import { volumeLabelRefusal } from "../../../model/labels/label-faults.js";
+import { ANONYMOUS_NAME } from "../../../model/volumes/unpinned-data.js";
 import type { Connection } from "../../../operations/connection.js";
 import { ClientError } from "../../../operations/failure.js";
 import { ApiError, type ApiReply } from "../../route.js";
@@ -42,6 +43,7 @@ export function volumeRoutes(
     { method: "POST", path: "/volumes/create", handle: checkNewVolume },
     { method: "DELETE", path: "/volumes/{name}", handle: (call) => volumes.remove(call) },
     { method: "POST", path: "/volumes/prune", handle: (call) => volumes.prune(call) },
+    { method: "POST", path: "/containers/prune", handle: (call) => volumes.beforeContainersGo(call) },
   ];
 }
 
@@ -113,6 +115,23 @@ class GuardedVolumes {
           );
     await this.#forget(call, report.VolumesDeleted ?? [], true);
     return { status: 200, body: report };
+  }
+
+  /**
+   * Only a task's ended container says whose its anonymous volumes are, and `docker system prune --volumes` removes the
+   * containers first. The node records such volumes when it is asked for them, also if the leader does not answer.
+   */
+  async beforeContainersGo(call: ServerCall): Promise<typeof TO_ENGINE> {
+    try {
+      const { volumes } = await this.#list(call, {});
+      await this.#needed(
+        volumes.filter(({ Name }) => ANONYMOUS_NAME.test(Name)),
+        "containers are pruned all the same",
+      );
+    } catch (error) {
+      if (!(error instanceof ApiError)) throw error;
+    }
+    return TO_ENGINE;
   }
 
   /** Removes one by one what the engine would prune of some volumes: its own prune has no filter by names. */
