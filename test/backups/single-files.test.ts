@@ -134,6 +134,21 @@ test.serial("a project's database is backed up on a schedule with its log, and f
     await tsctl("service update shop_app --label-rm tswarm.backup.schedule");
     t.is(taskOf()?.id, first!.id);
 
+    // The container ends, and the node cannot write its log into the database.
+    shell("host1", "mount --bind -o ro shop/app.db shop/app.db");
+    await cluster.outcomeMeanwhile(["exec", "shop_app", "killall", "-9", "sqlite3", "sleep"]);
+    const isUnapplied = (text: string) => /app\.db-wal was not applied/.test(oneLine(text));
+    await cluster.until("the task has not ended", () =>
+      isUnapplied(cluster.control(["service", "ps", "--no-trunc", "shop_app"])),
+    );
+    await cluster.until("a backup fails for that reason", async () => {
+      const { status, stderr } = await cluster.outcomeMeanwhile(["backup", "create", name]);
+      t.not(status, 0);
+      return isUnapplied(stderr);
+    });
+    shell("host1", "umount -l shop/app.db");
+    await cluster.until("a new task runs", () => ![undefined, first!.id].includes(taskOf()?.id));
+
     await cluster.until("the volume is free for a restore", async () => {
       const { status } = await cluster.outcomeMeanwhile(["backup", "restore", name, "--to", "host2", "--force"]);
       return status === 0;
@@ -281,6 +296,16 @@ test.serial("the commits in a container's log survive an update, a crash and a p
       cluster.heal("host2");
       await cluster.engines.of("host2").restart();
       await cluster.startDaemon("host2");
+    });
+    await survives("its log could not be applied at first", async () => {
+      const { id } = running(cluster, "db")[0]!;
+      shell("host2", "mount --bind -o ro app.db app.db");
+      await cluster.outcomeMeanwhile(["exec", "db", "killall", "-9", "sqlite3", "sleep"]);
+      const tasks = () => cluster.control(["service", "ps", "--no-trunc", "db"]).split("\n");
+      await cluster.until("the task says why it has not ended", () =>
+        tasks().some((line) => line.includes(id) && /app\.db-wal was not applied/.test(line)),
+      );
+      shell("host2", "umount -l app.db");
     });
     create("other.db", "INSERT INTO rows VALUES (99)");
     const replace = async () => {

@@ -237,7 +237,10 @@ export class NodeBackup {
    */
   async #copyDatabase(restic: Restic, volume: Volume, signal: AbortSignal): Promise<readonly Snapshot[] | undefined> {
     const database = await findDatabase(this.#node, volume);
-    if (!database?.archives) return undefined;
+    if (!database?.archives) {
+      await this.#node.completeDatabases?.(volume.mountpoint);
+      return undefined;
+    }
     const data = join(this.#ownFolder, "data");
     const copy = join(data, basename(database.path));
     mkdirSync(data, { recursive: true });
@@ -295,6 +298,7 @@ export class NodeBackup {
   ): Promise<readonly Snapshot[]> {
     const volume = await this.#volume();
     if (!frozen) await this.#checkUnused();
+    await this.#node.completeDatabases?.(volume.mountpoint);
     const wasFrozen = frozen?.hasWriters || undefined;
     const place = { ...dataOf(volume), folder: this.#ownFolder };
     const prepared = this.#made.findLast(({ kind }) => kind === "prepare");

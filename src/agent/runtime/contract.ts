@@ -212,6 +212,8 @@ export interface TaskController {
    * `shutdown` leaves no doubt needs none.
    */
   ensureEnded?(): Promise<void>;
+  /** Whether the task has left data that is not in its mounts yet. `ensureEnded` writes it there, or fails. */
+  readonly hasUnsavedData?: boolean;
   /** Sends SIGKILL at once. */
   terminate(): Promise<void>;
   /** Removes everything that belongs to the task: container, cgroup, mounts, files. The task must have ended. */

@@ -173,7 +173,8 @@ export class TaskManager {
       const pending = part.beforeEnd?.();
       if (pending) await pending;
     }
-    const mustBeCertain = task.state < TaskState.COMPLETE && task.isExclusive && mayHaveStarted(task.life);
+    const holdsOthersBack = task.isExclusive || task.controller?.hasUnsavedData;
+    const mustBeCertain = task.state < TaskState.COMPLETE && holdsOthersBack && mayHaveStarted(task.life);
     if (mustBeCertain) await this.#ensureEnded(final);
     task.setStatus(final);
   }

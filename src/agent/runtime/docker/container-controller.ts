@@ -16,12 +16,11 @@ import { servedVolumes } from "../../../model/volumes/standalone-containers.js";
 import { SingleFlight } from "../../concurrency.js";
 import { anonymousVolumes, anonymousVolumesOf, type EngineAnonymousVolume } from "../../engine/anonymous-volumes.js";
 import type { ContainerFiles } from "../../engine/container-files.js";
-import type { ContainerCondition, EngineContainers } from "../../engine/engine-containers.js";
+import type { ContainerCondition } from "../../engine/engine-containers.js";
 import { EngineError, ignoreGone, isStatus, NO_ANSWER } from "../../engine/engine-error.js";
 import type { EngineNetworks } from "../../engine/engine-networks.js";
 import type { ContainerDetails } from "../../engine/engine-types.js";
 import { isHostShuttingDown } from "../../host-shutdown.js";
-import { removeStage } from "../../project-files/task-files.js";
 import { forTask } from "../../volumes/contract.js";
 import {
   type ExecSession,
@@ -29,7 +28,6 @@ import {
   type HealthMonitor,
   type HealthOptions,
   type Payloads,
-  PreparationLostError,
   type ProcessTable,
   payloadData,
   type StartedTask,
@@ -54,7 +52,8 @@ import { killStrays } from "./container-strays.js";
 import { type ContainerTask, runsOnce } from "./container-task.js";
 import { ToolboxProcesses } from "./container-toolbox.js";
 import { type EngineStats, usageOf } from "./container-usage.js";
-import { findEarlier, takeEarlier } from "./earlier-container.js";
+import { findEarlier } from "./earlier-container.js";
+import { OwnContainer } from "./own-container.js";
 import { missesFiles, takeOverDatabase } from "./replica-volumes.js";
 import { killEarlierCommands, listedCommand } from "./running-commands.js";
 import { type ExitSource, HOST_RESTARTED, unreportedExit } from "./unreported-exit.js";
@@ -78,11 +77,11 @@ export class ContainerController implements TaskController {
   readonly #deps: ContainerDependencies;
   readonly #payloads: Payloads;
   readonly #process: ContainerProcess;
+  readonly #container: OwnContainer;
   readonly #project: ContainerProject | undefined;
   readonly #creation: ContainerCreation;
   readonly #toolbox: ToolboxProcesses | undefined;
   readonly #detached = new AbortController();
-  #id: string | undefined;
   /** True while the container is as this controller created it: its state need not be read from the engine. */
   #isNew = false;
   /** Why the container may fail to run, as the engine warned when it was created. */
@@ -96,7 +95,6 @@ export class ContainerController implements TaskController {
   #hasExited = false;
   /** What cannot change once the container has started; undefined until {@link start} has seen that. */
   #settings: { readonly stopSignal: string | undefined; readonly hasHealthCheck: boolean } | undefined;
-  #anonymous: readonly EngineAnonymousVolume[] | undefined;
 
   constructor(task: ContainerTask, files: ContainerFiles, dependencies: ContainerDependencies, payloads: Payloads) {
     this.#task = task;
@@ -104,8 +102,8 @@ export class ContainerController implements TaskController {
     this.#deps = dependencies;
     this.#payloads = payloads;
     this.#process = new ContainerProcess(files, task.task.status?.state);
-    this.#id = this.#process.containerId;
-    const stageId = () => this.#firstTaskId;
+    this.#container = new OwnContainer(task, files, dependencies, this.#process);
+    const stageId = () => this.#container.firstTaskId;
     this.#project = hasProjectFiles(task.spec)
       ? new ContainerProject(task, dependencies, payloads, stageId)
       : undefined;
@@ -118,15 +116,19 @@ export class ContainerController implements TaskController {
     return this.#files.resolvConfPath;
   }
 
+  get hasUnsavedData(): boolean {
+    return this.#container.id !== undefined && this.#deps.databases.isUnfinished(this.#container.id);
+  }
+
   async prepare(signal: AbortSignal, progress: OnProgress): Promise<void> {
     this.#checkPrivileges();
     // Missing secrets and configs are reported before the image is pulled, because they may arrive sooner than the image.
     payloadData(this.#task.payloads, this.#payloads, this.#task.label);
     await this.#withTaskErrors(async () => {
-      if (await this.#find()) return;
+      if (await this.#container.find()) return;
       if (await findEarlier(this.#deps.containers, this.#task)) return this.#creation.prepareRestart();
       const { id, platformNote, warning } = await this.#creation.create(signal, progress);
-      this.#id = id;
+      this.#container.id = id;
       this.#isNew = true;
       this.#platformNote = platformNote;
       if (warning !== "") this.#files.keepWarning(warning);
@@ -134,13 +136,13 @@ export class ContainerController implements TaskController {
   }
 
   async hostname(): Promise<string> {
-    if (this.#isNew) return this.#task.spec.hostname || this.#id!.slice(0, 12);
-    return this.#withTaskErrors(async () => (await this.#inspectBeforeStart()).Config.Hostname);
+    if (this.#isNew) return this.#task.spec.hostname || this.#container.id!.slice(0, 12);
+    return this.#withTaskErrors(async () => (await this.#container.inspectBeforeStart()).Config.Hostname);
   }
 
   async start(sandbox: TaskSandbox): Promise<StartedTask> {
     return this.#withTaskErrors(async () => {
-      const found = this.#isNew ? undefined : await this.#inspectBeforeStart();
+      const found = this.#isNew ? undefined : await this.#container.inspectBeforeStart();
       const hostname = found?.Config.Hostname ?? (await this.hostname());
       this.#isNew = false;
       // Another agent process started it, or this one did so earlier; if it has ended, `wait` reports how.
@@ -150,15 +152,14 @@ export class ContainerController implements TaskController {
         (await forTask(this.#task.label, this.#deps.volumes.rivalOf(servedVolumes(this.#task.task)))) ??
         (await this.#deps.volumes.projects?.twinOf(this.#task.task));
       if (rival) this.#fail(rival, false, { reason: "rival-container" });
-      if (!this.#isRestart && (await missesFiles(this.#deps, this.#task.task, this.#id!))) return this.#lost();
+      if (!this.#container.isRestart && (await missesFiles(this.#deps, this.#task.task, this.#container.id!)))
+        return this.#container.lost();
       // The files are lost if the host was restarted since the container was created.
-      if (!this.#files.areThere() || this.#isRestart) await this.#creation.makeFiles();
-      if (found && this.#isRestart) {
-        await removeStage(this.#firstTaskId);
-        await this.#deps.containers.rename(found, this.#task.name);
-      } else await takeOverDatabase(this.#deps, this.#task.task, this.#id!);
+      if (!this.#files.areThere() || this.#container.isRestart) await this.#creation.makeFiles();
+      if (found && this.#container.isRestart) await this.#container.prepareAgain(found);
+      else await takeOverDatabase(this.#deps, this.#task.task, this.#container.id!);
       await this.#project?.deliver(found?.Image);
-      const id = this.#id!;
+      const id = this.#container.id!;
       if (this.#task.network === "sandbox") {
         if (this.#task.spec.mounts.some(isSocketMount)) this.#files.showId(id);
         await this.#files.join(id, withHostname(sandbox, hostname));
@@ -171,9 +172,9 @@ export class ContainerController implements TaskController {
         // 409 means that the container is being removed.
         if (this.#mayStartLate || !isStatus(error, 404, 409)) throw error;
         this.#files.setStarted(false);
-        return this.#lost();
+        return this.#container.lost();
       });
-      return this.#started(await this.#inspect());
+      return this.#started(await this.#container.inspect());
     });
   }
 
@@ -185,7 +186,7 @@ export class ContainerController implements TaskController {
   health(options: HealthOptions): HealthMonitor | undefined {
     if (this.#task.spec.healthcheck?.test[0] === "NONE" || this.#settings?.hasHealthCheck === false) return undefined;
     const source = {
-      until: (condition: ContainerCondition, signal: AbortSignal) => this.#until(condition, signal),
+      until: (condition: ContainerCondition, signal: AbortSignal) => this.#container.until(condition, signal),
       exec: (spec: ExecSpec) => this.exec(spec),
       mayForgetChecks: () => this.#deps.containers.mayForgetChecks,
       startInterval: this.#task.spec.healthcheck?.startInterval,
@@ -195,7 +196,7 @@ export class ContainerController implements TaskController {
 
   async isRunning(): Promise<boolean> {
     if (this.#isOverWithoutEngine()) return false;
-    return (await this.#details())?.State.Running ?? false;
+    return (await this.#container.details())?.State.Running ?? false;
   }
 
   wait(): Promise<TaskExit> {
@@ -204,22 +205,22 @@ export class ContainerController implements TaskController {
 
   async shutdown(): Promise<void> {
     const { containers, databases, clock } = this.#deps;
-    if (this.#hasPassedOn || this.#isOverWithoutEngine()) return;
+    if (this.#container.hasPassedOn || this.#isOverWithoutEngine()) return;
     // The image may define a stop signal of its own.
     let stopSignal = this.#settings?.stopSignal;
     if (!this.#isAwaited) {
-      const found = await this.#details();
+      const found = await this.#container.details();
       if (!found) return;
       // The container is removed, so that a start that the engine has not performed yet finds nothing to start.
       if (found.State.Status === "created")
-        return this.#isRestart ? this.#files.withdrawStart() : containers.remove(found.Id);
+        return this.#container.isRestart ? this.#files.withdrawStart() : containers.remove(found.Id);
       if (!found.State.Running) return;
       stopSignal = found.Config.StopSignal;
     }
     // A toolbox has no grace period, and a shell ignores the stop signal.
     if (this.#toolbox) return this.terminate();
     this.#isStopping = true;
-    await containers.kill(this.#id!, stopSignal || "SIGTERM");
+    await containers.kill(this.#container.id!, stopSignal || "SIGTERM");
     const grace = new AbortController();
     void clock.pause(this.#task.stopGraceMs, grace.signal).then(() => grace.abort());
     const hasExited = await this.#ended(AbortSignal.any([grace.signal, this.#detached.signal]));
@@ -227,14 +228,14 @@ export class ContainerController implements TaskController {
     this.#detached.signal.throwIfAborted();
     this.wasKilled = !hasExited;
     if (!hasExited) await this.terminate();
-    await databases.settle(this.#id!).catch(databases.warn);
+    await databases.settle(this.#container.id!).catch(databases.warn);
   }
 
   async ensureEnded(): Promise<void> {
-    if (this.#hasPassedOn) return;
+    if (this.#container.hasPassedOn) return;
     if (!this.#hasExited) await this.shutdown();
     const isOver = this.#isOverWithoutEngine();
-    const id = isOver ? this.#id : await this.#find();
+    const id = isOver ? this.#container.id : await this.#container.find();
     if (id === undefined) return;
     await killStrays(id, this.#task.label);
     await this.#deps.databases.settle(id);
@@ -245,13 +246,13 @@ export class ContainerController implements TaskController {
   }
 
   async terminate(): Promise<void> {
-    if (this.#hasPassedOn) return;
-    if (this.#deps.containers.isEngineAway && this.#id !== undefined) {
+    if (this.#container.hasPassedOn) return;
+    if (this.#deps.containers.isEngineAway && this.#container.id !== undefined) {
       this.#isStopping = true;
-      await killStrays(this.#id, this.#task.label);
+      await killStrays(this.#container.id, this.#task.label);
     }
     if (this.#isOverWithoutEngine()) return;
-    const id = await this.#find();
+    const id = await this.#container.find();
     if (id === undefined) return;
     this.#isStopping = true;
     await this.#toolbox?.avoidOrphans();
@@ -263,8 +264,8 @@ export class ContainerController implements TaskController {
     const { containers, client } = this.#deps;
     const taskId = this.#task.task.id;
     if (await leaveSharedContainer(this.#deps, taskId, this.#files)) return;
-    const id = this.#id ?? (await containers.of(taskId))[0];
-    const volumes = this.#anonymous ?? (id === undefined ? [] : await anonymousVolumesOf(client, id));
+    const id = this.#container.id ?? (await containers.of(taskId))[0];
+    const volumes = this.#container.anonymous ?? (id === undefined ? [] : await anonymousVolumesOf(client, id));
     if (id !== undefined) await removeContainer(this.#deps, id, volumes, this.#task.task);
     if (id !== undefined && this.#mayStartLate) await killStrays(id, this.#task.label);
     await this.#releaseNetworks();
@@ -295,12 +296,16 @@ export class ContainerController implements TaskController {
   }
 
   async ownNamespace(): Promise<string | undefined> {
-    return this.#withTaskErrors(async () => (await this.#inspect()).NetworkSettings?.SandboxKey);
+    return this.#withTaskErrors(async () => (await this.#container.inspect()).NetworkSettings?.SandboxKey);
   }
 
   async connect(spec: ExecSpec): Promise<ExecSession> {
     return this.#withTaskErrors(async () => {
-      const session = await attachToContainer(this.#deps, (await this.#find()) ?? this.#gone(), spec);
+      const session = await attachToContainer(
+        this.#deps,
+        (await this.#container.find()) ?? this.#container.gone(),
+        spec,
+      );
       return this.#toolbox?.guarded(session) ?? session;
     });
   }
@@ -323,24 +328,8 @@ export class ContainerController implements TaskController {
     });
   }
 
-  async anonymousVolumes(): Promise<readonly EngineAnonymousVolume[]> {
-    const id = await this.#find();
-    if (id !== undefined) this.#anonymous ??= await anonymousVolumesOf(this.#deps.client, id);
-    return this.#anonymous ?? [];
-  }
-
-  get #firstTaskId(): string {
-    return this.#deps.containers.runs.firstTaskOf(this.#task.task.id);
-  }
-
-  /** Whether the task has got the container of an earlier one. */
-  get #isRestart(): boolean {
-    return this.#firstTaskId !== this.#task.task.id;
-  }
-
-  /** Whether a later task has got the container, so that this one has none. */
-  get #hasPassedOn(): boolean {
-    return this.#deps.containers.runs.isOver(this.#task.task.id);
+  anonymousVolumes(): Promise<readonly EngineAnonymousVolume[]> {
+    return this.#container.anonymousVolumes();
   }
 
   /** Whether the container has started, and {@link wait} has yet to see its end. */
@@ -355,7 +344,7 @@ export class ContainerController implements TaskController {
 
   async #whileRunning<Result>(work: (id: string, firstPid: number) => Promise<Result>): Promise<Result> {
     return this.#withTaskErrors(async () => {
-      const { Id: id, State: state } = await this.#inspect();
+      const { Id: id, State: state } = await this.#container.inspect();
       if (!state.Running) this.#fail("its container is not running");
       return work(id, state.Pid);
     });
@@ -365,7 +354,7 @@ export class ContainerController implements TaskController {
     const { containers, networks } = this.#deps;
     const lans = lanNetworksOf(this.#task.task);
     const start = () => containers.start(id);
-    await (networks && lans.length > 0 ? networks.startOn(lans, id, start, this.#isRestart) : start());
+    await (networks && lans.length > 0 ? networks.startOn(lans, id, start, this.#container.isRestart) : start());
   }
 
   async #releaseNetworks(): Promise<void> {
@@ -385,7 +374,7 @@ export class ContainerController implements TaskController {
     const { Id: containerId, State: state } = found;
     if (state.Status !== "created") {
       this.#settings = { stopSignal: found.Config.StopSignal, hasHealthCheck: Boolean(state.Health) };
-      this.#anonymous ??= anonymousVolumes(found);
+      this.#container.anonymous ??= anonymousVolumes(found);
     }
     const ports = this.#task.network === "bridge" ? { ports: hostPorts(this.#task.task, found) } : {};
     const declared = Object.keys(found.Config.ExposedPorts ?? {});
@@ -402,48 +391,6 @@ export class ContainerController implements TaskController {
     };
   }
 
-  /** Finds the task's container, no matter which agent process created it. @returns its id; undefined when there is none */
-  async #find(): Promise<string | undefined> {
-    if (this.#hasPassedOn) return undefined;
-    this.#id ??= (await this.#deps.containers.of(this.#task.task.id))[0];
-    return this.#id;
-  }
-
-  /** Reads the container's state. @throws TaskError when there is no container */
-  async #inspect(): Promise<ContainerDetails> {
-    return (await this.#details()) ?? this.#gone();
-  }
-
-  /** Reads the state of a container that may not have started yet. @throws TaskError when there is no container */
-  async #inspectBeforeStart(): Promise<ContainerDetails> {
-    if (!(await this.#find()) && !this.#hasPassedOn && !this.#files.wasStarted())
-      this.#id = await takeEarlier(this.#deps, this.#task, this.#files.runDir);
-    const found = await this.#details();
-    return found && found.State.Status !== "removing" ? found : this.#lost();
-  }
-
-  /** Asks for a new container in place of one that was removed, as by `docker system prune`. A task that may have run never runs again. */
-  async #lost(): Promise<never> {
-    if (this.#files.mayHaveStarted()) this.#gone();
-    if (this.#isRestart) this.#deps.containers.runs.forget(this.#task.task.id);
-    else if (this.#id !== undefined) await this.#deps.containers.remove(this.#id);
-    this.#id = undefined;
-    this.#anonymous = undefined;
-    throw new PreparationLostError(
-      `${this.#task.label}: its container was removed before it started, and is being created again`,
-    );
-  }
-
-  async #details(): Promise<ContainerDetails | undefined> {
-    const id = await this.#find();
-    const { containers } = this.#deps;
-    const inspected = id === undefined ? undefined : await containers.inspect(id).catch(ignoreGone);
-    if (!inspected || this.#hasPassedOn) return undefined;
-    const found = containers.runs.seenBy(this.#task.task.id, inspected);
-    this.#process.observe(found);
-    return found;
-  }
-
   async #awaitEnd(): Promise<TaskExit> {
     const { containers, databases } = this.#deps;
     if (this.#isOverWithoutEngine() && !this.#files.areThere()) return HOST_RESTARTED;
@@ -452,13 +399,13 @@ export class ContainerController implements TaskController {
       this.isFrozen = status === "paused";
       return !isRunning && status !== "created";
     };
-    if (this.#id !== undefined) void databases.adopt(this.#id, this.#task).catch(databases.warn);
+    if (this.#container.id !== undefined) void databases.adopt(this.#container.id, this.#task).catch(databases.warn);
     const found = await this.#untilEnd(hasEnded, this.#detached.signal);
     this.#hasExited = true;
-    // What fails here is done before the next container gets the database, and before this one is removed.
-    await databases.settle(this.#id!).catch(databases.warn);
+    // What fails here is done before the task's end is reported, and before anything else gets the database.
+    await databases.settle(this.#container.id!).catch(databases.warn);
     // What fails here is done when the task is removed.
-    if (!this.#hasPassedOn) void this.#project?.files.retire().catch(() => {});
+    if (!this.#container.hasPassedOn) void this.#project?.files.retire().catch(() => {});
     if ("code" in found) return found;
     void this.#releaseNetworks();
     const by = this.#isStopping ? "itself" : await containers.whoEnded(found);
@@ -494,20 +441,10 @@ export class ContainerController implements TaskController {
       needsStatus: () => runsOnce(this.#task.task) && !this.#isStopping,
     };
     try {
-      return await Promise.race([this.#until(hasEnded, either), unreportedExit(source, either)]);
+      return await Promise.race([this.#container.until(hasEnded, either), unreportedExit(source, either)]);
     } finally {
       over.abort(WAIT_OVER);
     }
-  }
-
-  /** Does the same as {@link EngineContainers.until}. @throws TaskError when there is no container */
-  async #until(condition: ContainerCondition, signal: AbortSignal): Promise<ContainerDetails> {
-    const id = (await this.#find()) ?? this.#gone();
-    const { containers } = this.#deps;
-    const isMet: ContainerCondition = (one) =>
-      this.#hasPassedOn || condition(containers.runs.seenBy(this.#task.task.id, one));
-    const found = await containers.until(id, isMet, signal).catch(ignoreGone);
-    return found && !this.#hasPassedOn ? found : this.#gone();
   }
 
   /** Converts errors of the engine into a TaskError that names the task and says whether a retry can help. */
@@ -519,10 +456,6 @@ export class ContainerController implements TaskController {
       const why = this.#platformNote && !error.isTemporary ? `${this.#platformNote}: ` : "";
       this.#fail(why + startFailure(error.message), !error.isTemporary, error.known);
     }
-  }
-
-  #gone(): never {
-    this.#fail(OUTSIDE_ENDS.containerRemoved, true, { reason: "outside" });
   }
 
   #fail(text: string, fatal = true, known?: KnownReason): never {

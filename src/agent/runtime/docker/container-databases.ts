@@ -80,11 +80,16 @@ export class ContainerDatabases {
     this.#folder = join(options.stateDir, "volumes", ".side-files");
   }
 
-  /** Completes the container's databases, and records which files it gets. @throws TaskError, EngineError */
+  /** Completes the databases that a container may write, and records its single files. @throws TaskError, EngineError */
   async beforeStart(id: string, task: MountUser): Promise<void> {
-    const files = await this.#singleFiles(task);
-    if (files.length === 0) return;
     const { containers } = this.#options;
+    const files = await this.#singleFiles(task);
+    if (task.spec.mounts.length > 0 && this.#usersOf("/").length > 0) {
+      // A database that the last container had as a single file may now be in a mounted folder.
+      const { Mounts: mounts } = await containers.inspect(id);
+      for (const { Source, RW } of mounts ?? []) if (RW && Source !== "") await this.complete(Source);
+    }
+    if (files.length === 0) return;
     await this.#turns.run(async () => {
       for (const other of new Set(files.flatMap(({ path }) => this.#usersOf(path)))) await this.#settle(other);
       const found = await containers.inspect(id);
@@ -120,7 +125,17 @@ export class ContainerDatabases {
     if ((this.#read(id)?.state ?? "applied") !== "applied") await this.#turns.run(() => this.#settle(id));
   }
 
-  /** Does the same for a container that is about to be removed, and may still run. @throws TaskError, EngineError */
+  /** Whether the node has begun to write a container's side files into their databases, and has not finished. */
+  isUnfinished(id: string): boolean {
+    return this.#read(id)?.state === "applying";
+  }
+
+  /** Settles the ended containers of the databases at or below a path of the host. @throws TaskError, EngineError */
+  async complete(path: string): Promise<void> {
+    for (const id of this.#usersOf(await realpath(path).catch(() => path))) await this.settle(id);
+  }
+
+  /** Settles a container that is about to be removed, and may still run. @throws TaskError, EngineError */
   async beforeRemoval(id: string): Promise<void> {
     const { containers } = this.#options;
     const run = this.#read(id);
@@ -186,7 +201,16 @@ export class ContainerDatabases {
     const run = this.#read(id);
     if (!run || run.state === "applied") return;
     const found = await this.#options.containers.inspect(id).catch(ignoreGone);
-    if (!found) return rmSync(this.#recordPath(id), { force: true });
+    if (!found) {
+      if (run.state === "applying") {
+        const paths = run.files.map(({ path }) => path).join(", ");
+        this.#options.log(
+          `${run.label}: its container was removed before SQLite's side files were applied, so commits may be missing in ${paths}`,
+          "warning",
+        );
+      }
+      return rmSync(this.#recordPath(id), { force: true });
+    }
     if (found.State.Running || found.State.StartedAt === run.earlierStart) return;
     const endedMs = (run.state === "open" && Math.max(0, Date.parse(found.State.FinishedAt))) || undefined;
     for (const file of run.files) await this.#recover(id, run, file, endedMs);
@@ -252,12 +276,12 @@ export class ContainerDatabases {
     return real && join(real, subpath!);
   }
 
-  /** Lists the containers whose side files for a path have not been applied. */
+  /** Lists the containers whose side files at or below a path have not been applied. */
   #usersOf(path: string): readonly string[] {
     const ids = (unlessMissing(() => readdirSync(this.#folder)) ?? []).filter((name) => /^[0-9a-f]{64}$/.test(name));
     return ids.filter((id) => {
       const run = this.#read(id);
-      return run?.state !== "applied" && run?.files.some((file) => file.path === path);
+      return run?.state !== "applied" && run?.files.some((file) => isWithin(file.path, path));
     });
   }
 

@@ -27,6 +27,8 @@ export interface TransferNode {
   readonly noHostAccess?: boolean;
   readonly identity: TlsIdentity;
   readonly volumes: NodeVolumes;
+  /** Writes the commits that ended containers still hold into the SQLite databases at or below a path. @throws Error */
+  readonly completeDatabases?: (path: string) => Promise<void>;
   readonly network: () => PeerNetwork;
   /** Returns the node's tasks, with their states. */
   readonly tasks: () => readonly Task[];

@@ -77,6 +77,7 @@ export class TransferSource {
     this.#earlierBytes = 0;
     const volume = await this.#movable();
     await this.#checkUsers(isFinal ? "nothing may run" : "tasks may run");
+    if (isFinal) await this.#context.node.completeDatabases?.(volume.mountpoint);
     const place = { data: volume.mountpoint, folder };
     await this.#list(isFinal ? finalManifestScript(place) : liveManifestScript(place), signal);
     if (existsSync(join(folder, SENT))) {

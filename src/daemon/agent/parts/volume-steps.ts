@@ -70,7 +70,18 @@ function stepNode({ options, parts }: PartContext): Omit<TransferNode, "identity
   const { stateDir, containers } = options.settings;
   const { noHostAccess = false } = containers;
   const { tasks } = assignedTasks(parts);
-  return { nodeId, stateDir, runDir, volumes: parts.volumes, log, noHostAccess, tasks, isUnit: isUnitProcess() };
+  const completeDatabases = async (path: string) => parts.containers?.databases.complete(path);
+  return {
+    nodeId,
+    stateDir,
+    runDir,
+    volumes: parts.volumes,
+    completeDatabases,
+    log,
+    noHostAccess,
+    tasks,
+    isUnit: isUnitProcess(),
+  };
 }
 
 function partOf(steps: Steps): Part {
