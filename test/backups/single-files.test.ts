@@ -44,6 +44,11 @@ async function prepare(t: ExecutionContext, cluster: Cluster) {
   return { tsctl, pathOf, disk, shell, sql };
 }
 
+async function hasSchedule(cluster: Cluster, volume: string): Promise<boolean> {
+  const { stdout } = await cluster.outcomeMeanwhile(["volume", "inspect", volume]);
+  return stdout.includes("0 3 * * *");
+}
+
 const SETTING = { hosts: HOSTS, engines: {}, daemonArguments: STEADY_LEADER, timeoutMs: 120_000 };
 const ROWS = "SELECT group_concat(n) FROM rows";
 
@@ -59,8 +64,7 @@ test.serial("a file that a label pins is backed up, fetched and restored, also w
     );
     t.is(running(cluster, "db")[0]?.node, "host2");
     await sql("db", "CREATE TABLE rows (n); INSERT INTO rows VALUES (1)");
-    const { stdout: problems } = await cluster.outcomeMeanwhile(["why"]);
-    t.regex(problems, new RegExp(`has\\s+no\\s+backup:\\s+${name}`));
+    await cluster.until("the file has the nightly schedule", () => hasSchedule(cluster, name));
 
     shell("host2", ": >'app/my app.db-journal'");
     t.notRegex(await tsctl("backup create", name), /side file/);
@@ -121,7 +125,7 @@ test.serial("a project's database is backed up on a schedule with its log, and f
     const first = taskOf();
     t.notRegex(await tsctl("service inspect shop_app"), /node\.id/);
     t.regex(up(), /nothing to change/);
-    t.regex((await cluster.outcomeMeanwhile(["why"])).stdout, new RegExp(`has\\s+no\\s+backup:\\s+${name}`));
+    await cluster.until("the file has the nightly schedule", () => hasSchedule(cluster, name));
 
     await sql("shop_app", "INSERT INTO rows VALUES (1)");
     await tsctl("backup create", name);
