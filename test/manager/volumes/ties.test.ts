@@ -168,15 +168,15 @@ test("a drain waits for a node that is up and slow to answer", async (t) => {
 });
 
 for (const [what, rows, looks] of [
-  ["an empty directory", [], 4],
+  ["an empty directory", [], 30],
   ["a directory with old files", ["old"], 1],
 ] as const) {
-  test(`${what} is looked into seldom after a day, and afresh for a drain`, async (t) => {
+  test(`${what} is looked into ${looks} times a minute after an hour, and afresh for a drain`, async (t) => {
     const world = await worldOf(t);
     await world.write("web", WEB);
     const node = world.nodesOf("web")[0]!;
     world.put(node, UPLOADS, { rows: [...rows] });
-    await world.pass(24 * 3_600_000);
+    await world.pass(3_600_000);
     const before = world.looks;
     await world.pass(60_000);
     t.is(world.looks - before, looks);

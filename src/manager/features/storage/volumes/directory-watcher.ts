@@ -41,14 +41,10 @@ import {
 import { SERVED_SHARES, SOLE_SERVERS } from "./records.js";
 import { isSoleServer, recordShares, recordSoleServer } from "./sole-servers.js";
 
-/**
- * If a node fails between a service's first write and the next look, the service starts on another node. Most first writes come soon after a
- * task's start, so the pause is a share of the task's age, and at least this long.
- */
+/** If a node fails between a service's first write and the next look, the service starts on another node. */
 const LOOK_INTERVAL_MS = 2000;
+/** A directory with old files is mostly configuration, and costs more to look into. Its pause grows as this share of the task's age. */
 const SHARE_OF_AGE = 1 / 60;
-/** The longest pause for an empty directory, which is cheap to look into. One with old files is mostly configuration. */
-const EMPTY_INTERVAL_MS = 15_000;
 /** The longest pause. It is also that for a directory that is on a share, or that other nodes have too, about which all nodes are asked. */
 const LONG_INTERVAL_MS = 60_000;
 /** How long a task waits for a node that is up, but does not say what the task's predecessor has written. */
@@ -216,8 +212,8 @@ export class DirectoryWatcher implements Reconciler {
 /** Returns the pause until the next look into the directories of a running task. */
 function pauseAfter(files: DirectoryFiles | undefined, taskAgeMs: number): number {
   if (files?.onDisk.every((path) => files.written.includes(path))) return LONG_INTERVAL_MS;
-  const longestMs = files?.empty.length === 0 ? LONG_INTERVAL_MS : EMPTY_INTERVAL_MS;
-  return Math.min(longestMs, Math.max(LOOK_INTERVAL_MS, taskAgeMs * SHARE_OF_AGE));
+  if (files?.empty.length !== 0) return LOOK_INTERVAL_MS;
+  return Math.min(LONG_INTERVAL_MS, Math.max(LOOK_INTERVAL_MS, taskAgeMs * SHARE_OF_AGE));
 }
 
 function isWatched(service: Service | undefined): boolean {
