@@ -14,7 +14,7 @@ import { dumpRecipe } from "./recipes.js";
 
 const KEYS = 20_000;
 const SERVER = "exec redis-server --dir /data --protected-mode no --repl-diskless-sync-delay 0";
-const RECIPE = Object.entries(dumpRecipe("docs/reference/volume-restores.md")).map(([key, text]) => `${key}=${text}`);
+const RECIPE = Object.entries(dumpRecipe("docs/reference/backups.md")).map(([key, text]) => `${key}=${text}`);
 
 let cluster: Cluster;
 

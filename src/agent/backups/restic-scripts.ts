@@ -23,7 +23,7 @@ export const IO_LINE = /^tswarm: io (\d+) (\d+)/;
 export const GRACE_SECONDS = 5;
 
 export interface Confinement {
-  /** A folder of the host with the folders root, cache and tmp. */
+  /** A folder of the host with the folders root, cache and tmp. It lasts for one run, so the final pass finds the first one's trees in the cache. */
   readonly folder: string;
   /** The host name that restic writes into its locks. */
   readonly hostname: string;

@@ -74,7 +74,10 @@ export function sandboxRules(input: SandboxRulesInput): PacketRules {
   ];
 }
 
-/** The host's own programs are closed too, since a mail relay or a name server there would be a way out. */
+/**
+ * The host's own programs are closed too, since a mail relay or a name server there would be a way out. The rules are in
+ * the sandbox, so a reload of the host's firewall cannot lift them.
+ */
 function confinementRules({ gateway }: SandboxRulesInput): PacketRule[] {
   return (gateway?.closedFamilies ?? []).map((family) => ({
     key: `confined/${family}`,

@@ -1,6 +1,6 @@
 /**
  * Keeps the commits of SQLite databases that containers mount as single files. SQLite writes their side files into the
- * container, so the node writes these into the database when the container has ended. See docs/design/volume-pins.md.
+ * container, so the node writes these into the database when the container has ended. See docs/design/volumes.md.
  */
 import { type BigIntStats, mkdirSync, readdirSync, realpathSync, rmSync } from "node:fs";
 import { lstat, realpath } from "node:fs/promises";

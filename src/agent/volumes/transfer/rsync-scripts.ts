@@ -53,6 +53,7 @@ timeout = ${TIMEOUT_SECONDS}
 const BRIDGE = "exec 5<&0\ncat <&5 >&4 &\nexec cat <&3\n";
 
 const OPTIONS = [
+  // rsync sends a hole as zeros, so a sparse file takes as long as a full one. A hole that is punched into a large file during a move stays zeros.
   ...["--archive", "--hard-links", "--acls", "--xattrs", "--sparse", "--numeric-ids", "--modify-window=-1"],
   // SELinux labels belong to a host's policy. With any such rule, rsync no longer leaves out system.* by itself.
   ...["--filter=-x security.selinux", "--filter=-x system.*"],

@@ -1,6 +1,6 @@
 /**
  * After a restore of the state or a forced new cluster, what a surviving node has that is newer is not undone until a
- * person decides. See docs/design/recovery.md.
+ * person decides. See docs/design/backups.md.
  */
 import type { Service } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import { HeldDeployment, RecoveriesService } from "../../../../api/generated/tswarm/v1/recovery.js";
