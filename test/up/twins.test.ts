@@ -8,7 +8,7 @@ import type { Cluster } from "../../scripts/fabric/cluster.js";
 import { until } from "../../scripts/fabric/poll.js";
 import { sharedCluster } from "../cluster/shared-cluster.js";
 import { seedsIn } from "../seed-ranges.js";
-import { FIRST_EDITS, PLACES, projectImages, SERVICES } from "./twins/project.js";
+import { FIRST_EDITS, PLACES, projectImages, SERVICES, SQLITE_PLACE } from "./twins/project.js";
 import { ALL_FILES, type Command, type Crash, drawStory, type PowerCut } from "./twins/story.js";
 import { type Served, Twin } from "./twins/twin.js";
 
@@ -28,6 +28,10 @@ interface Play {
   readonly theirs: Twin;
   /** The names of the values whose difference tsctl has explained, and that have not been the same since. */
   readonly explained: Set<string>;
+  /** The rows that were committed to SQLite. Compose loses them with the container, and tsctl must not. */
+  readonly commits: string[];
+  /** Each place and row that Compose's twin has served. */
+  readonly compared: Set<string>;
 }
 
 /** Returns what differs without an explanation, and each row that only Compose's twin has. */
@@ -60,7 +64,7 @@ async function runningUnderCompose({ theirs }: Play): Promise<readonly (typeof S
 
 /** Compares the twins, and then adds a row to each service that both run. */
 async function compare(play: Play, row: string): Promise<void> {
-  const { t, ours, theirs, explained } = play;
+  const { t, ours, theirs, explained, commits, compared } = play;
   const running = await runningUnderCompose(play);
   const expected = await theirs.served();
   let served: Served = new Map();
@@ -71,9 +75,14 @@ async function compare(play: Play, row: string): Promise<void> {
   // The assertion below says what differs.
   await until("the twins agree", agree, SETTLING).catch(() => undefined);
   t.deepEqual(faultsOf(served, expected, explained), []);
+  if (served.has(SQLITE_PLACE)) t.is(served.get(SQLITE_PLACE), commits.join(" "));
+  for (const place of PLACES.filter((one) => served.has(one))) {
+    for (const one of expected.get(place)?.match(/\S+/g) ?? []) compared.add(`${place} ${one}`);
+  }
   for (const [name, value] of served) if (expected.get(name) === value) explained.delete(name);
   for (const service of running.filter((one) => served.has(`${one}-version`))) {
     for (const twin of [ours, theirs]) t.false((await twin.visit(service, `add?${row}`)).hasFailed);
+    if (service === "db") commits.push(row);
   }
 }
 
@@ -119,7 +128,7 @@ for (const seed of seedsIn("TWIN_SEEDS", "1-2")) {
       const firstPort = 10_000 + (seed % 1000) * 10;
       const ours = new Twin(cluster, `ours${seed}`, firstPort);
       const theirs = new Twin(cluster, `theirs${seed}`, firstPort + 5);
-      const play: Play = { t, cluster, ours, theirs, explained: new Set() };
+      const play: Play = { t, cluster, ours, theirs, explained: new Set(), commits: [], compared: new Set() };
       const first = { edits: FIRST_EDITS, line: `${ALL_FILES} up -d` };
       if (isTakenOver) {
         for (const twin of [ours, theirs]) {
@@ -137,6 +146,7 @@ for (const seed of seedsIn("TWIN_SEEDS", "1-2")) {
         else await runCommand(play, step);
         await compare(play, `row${index}`);
       }
+      t.log(`compared ${play.compared.size} rows of Compose's twin, and ${play.commits.length} commits to SQLite`);
       await runCommand(play, { edits: FIRST_EDITS, line: `${ALL_FILES} down` });
     });
   });

@@ -1,5 +1,11 @@
-/** The project that both twins run: a site, a database whose volume is mounted too high, and a cache like Redis. */
+/**
+ * The project that both twins run: a site, a database whose volume is mounted too high and which also has an SQLite
+ * file, and a cache like Redis.
+ */
+import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
 import { makeImage } from "../../../scripts/fabric/image.js";
+import { program } from "../../https/application/images.js";
 
 export const SERVICES = ["web", "db", "cache"] as const;
 export type Service = (typeof SERVICES)[number];
@@ -10,7 +16,12 @@ const ROW_FILES: Readonly<Record<Service, Readonly<Record<string, string>>>> = {
   db: { db: "/var/db/data/rows", "db-container": "/rows" },
   cache: { cache: "/tmp/rows" },
 };
-export const PLACES: readonly string[] = SERVICES.flatMap((service) => Object.keys(ROW_FILES[service]));
+/** The place of the rows that db keeps in a single mounted file. */
+export const SQLITE_PLACE = "sqlite";
+export const PLACES: readonly string[] = [SQLITE_PLACE, ...Object.values(ROW_FILES).flatMap(Object.keys)];
+
+/** It makes no checkpoint, like a server that never closes its database, so the commits stay in the container's log. */
+const SQLITE = "sqlite3 -bail -cmd '.output /dev/null' -cmd '.dbconfig no_ckpt_on_close on' -cmd .output /app.db";
 
 const SERVE = "httpd -f -p 80 -h /www & wait $!";
 const SAVE = "cp /tmp/rows /data/dump";
@@ -40,9 +51,15 @@ export function projectImages(): Buffer {
       ...(service === "web" ? SETTINGS : []),
       ...places.map(([place, file]) => `${place} $(xargs 2>/dev/null <${file})`),
     ];
+    const additions = places.map(([, file]) => `echo "$QUERY_STRING" >>${file}`);
+    if (service === "db") {
+      state.push(`${SQLITE_PLACE} $(${SQLITE} 'SELECT text FROM rows' | xargs)`);
+      additions.push(`${SQLITE} "INSERT INTO rows VALUES ('$QUERY_STRING')"`);
+    }
     const files = {
+      ...(service === "db" && program("/bin/sqlite3", "/usr/bin/sqlite3")),
       "www/cgi-bin/state": cgi(...state.map((line) => `echo "${line}"`)),
-      "www/cgi-bin/add": cgi(...places.map(([, file]) => `echo "$QUERY_STRING" >>${file}`)),
+      "www/cgi-bin/add": cgi(...additions),
       "www/cgi-bin/save": cgi(SAVE),
       "www/cgi-bin/crash": cgi(SAVE, "killall -KILL httpd"),
     };
@@ -50,6 +67,12 @@ export function projectImages(): Buffer {
     return { tags: [`twin-${service}:${version}`], files, config };
   };
   return makeImage(...SERVICES.flatMap((service) => [1, 2].map((version) => imageOf(service, version))));
+}
+
+/** Creates the SQLite file of a new project, in WAL mode. */
+export function createDatabase(folder: string): void {
+  using database = new DatabaseSync(join(folder, "app.db"));
+  database.exec("PRAGMA journal_mode = WAL; CREATE TABLE rows (text)");
 }
 
 /** What the owner of the project edits. */
@@ -79,7 +102,7 @@ export function projectFiles(edits: Edits, firstPort: number): Readonly<Record<s
       volumes: ["static:/static", "./uploads:/uploads", "/anonymous", "./users:/users:ro"],
       depends_on: ["db"],
     },
-    db: { ...base("db"), volumes: ["high:/var/db"] },
+    db: { ...base("db"), volumes: ["high:/var/db", "./app.db:/app.db"] },
     cache: base("cache"),
   };
   return {

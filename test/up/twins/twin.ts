@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type { Cluster } from "../../../scripts/fabric/cluster.js";
 import { dockerToolsEnvironment } from "../../../scripts/fabric/docker-tools.js";
 import { BUILD } from "../../../scripts/fabric/programs.js";
-import { type Edits, projectFiles, SERVICES, type Service } from "./project.js";
+import { createDatabase, type Edits, projectFiles, SERVICES, type Service } from "./project.js";
 
 export interface Outcome {
   readonly hasFailed: boolean;
@@ -39,6 +39,7 @@ export class Twin {
     this.#firstPort = firstPort;
     this.#env = dockerToolsEnvironment(cluster.engines.of(HOST).socket, `${this.#folder}-home`);
     mkdirSync(join(this.#folder, "uploads"), { recursive: true });
+    createDatabase(this.#folder);
   }
 
   write(edits: Edits): void {
