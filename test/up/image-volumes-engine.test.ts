@@ -5,6 +5,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { RegistryCluster } from "../../scripts/fabric/registry-cluster.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { splitWords } from "../../src/model/text/split-words.js";
 import { start } from "../cli/run.js";
 import { temporaryDirectory } from "../temporary-directory.js";
@@ -129,11 +130,14 @@ test("each replica of a spread service gets back its own files", async (t) => {
   write("old:1", { deploy: { replicas: 2 } });
   t.notRegex(await up(), /becomes the volume/);
   for (const slot of [1, 2]) await tsctl(`exec db.${slot} sh -c 'echo row ${slot} >${ROWS}'`);
-  await tsctl("down");
+  t.regex(
+    oneLine(await tsctl("down")),
+    /spread_db will start without the files .* \/var\/db\/data.*host1, host2.*a week.*"tsctl why spread_db"/,
+  );
   await up();
   t.is(await rows("db.2"), "");
   await bringBack();
   t.regex(await up(), /up to date/);
   t.deepEqual([await rows("db.1"), await rows("db.2")], ["row 1\n", "row 2\n"]);
-  await tsctl("down");
+  t.notRegex(await tsctl("down"), /a week/);
 });

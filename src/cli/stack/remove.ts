@@ -3,6 +3,7 @@
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import { listServices } from "../../operations/objects.js";
 import { refuseHeldRemoval } from "../../operations/recovery.js";
+import { leftAnonymousVolumes, spreadTasks } from "../../operations/volumes/left-by-spread-replicas.js";
 import { removalWarnings } from "../../operations/warnings/route-warnings.js";
 import { removeStack } from "../../stacks/deploy/remove-stack.js";
 import { beforeRemoval } from "../../stacks/project/removal.js";
@@ -29,6 +30,7 @@ export async function removeStacks(invocation: Invocation, isDown = false): Prom
       await refuseHeldRemoval(connection, stack);
       const services = await listServices(connection, { labels: { [STACK_LABEL]: stack } });
       const staying = await stayingVolumes(connection, services);
+      const spread = isDown ? await spreadTasks(connection, services) : [];
       for (const line of await removalWarnings(connection, services)) display.warn(line);
       await beforeRemoval(connection, stack, services);
       const left = await removeStack(connection, stack, {
@@ -41,6 +43,7 @@ export async function removeStacks(invocation: Invocation, isDown = false): Prom
         tell: (text) => display.tell(text),
       });
       for (const line of staying) display.tell(line);
+      for (const line of await leftAnonymousVolumes(connection, spread)) display.warn(line);
       const explanation = detach
         ? `was not removed, because tasks that are still stopping use it; to remove it once they have stopped, run "tsctl stack rm ${stack}"`
         : "is still in use and was not removed";
