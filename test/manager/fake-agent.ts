@@ -88,7 +88,10 @@ export class FakeAgent {
       { sessionId: this.sessionId },
     );
     this.#streams.push(feed);
-    feed.on("error", () => this.tasks.clear());
+    feed.on("error", () => {
+      // The feed of an earlier session may end after the next one has begun.
+      if (this.#streams.at(-1) === feed) this.tasks.clear();
+    });
     feed.on("data", (message: AssignmentsMessage) => this.#assign(message));
   }
 

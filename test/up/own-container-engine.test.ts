@@ -4,6 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { makeImage } from "../../scripts/fabric/image.js";
+import { runFolder } from "../../src/daemon/state/run-folder.js";
 import { splitWords } from "../../src/model/text/split-words.js";
 import { start } from "../cli/run.js";
 import { sharedCluster } from "../cluster/shared-cluster.js";
@@ -46,7 +47,25 @@ test.serial("a replica keeps its container until its service is changed or force
       });
     const hasRows = async (count: number) => (await run("exec web cat /rows")).stdout === "hi secret\n".repeat(count);
 
+    // A reboot ends the engine and the daemon, and empties the folder with the container's secret.
+    const reboot = async (rows: number) => {
+      const before = containers();
+      const { host } = before[0]!;
+      const files = join(runFolder(cluster.nodeId(host)), "containers");
+      await cluster.powerOff(host);
+      cluster.run(host, ["rm", "-r", files]);
+      cluster.heal(host);
+      await cluster.engines.of(host).restart();
+      await cluster.startDaemon(host);
+      await cluster.until("the replica is back after the reboot", () => containers().length > 0);
+      t.deepEqual(containers(), before);
+      await cluster.until("the replica has its rows", () => hasRows(rows));
+    };
+
+    // The replica begins on the manager's host, and later moves to the worker's.
+    await tsctl("node update --availability pause host2");
     await tsctl("up --resolve-image never --verify 0s");
+    await tsctl("node update --availability active host2");
     const first = containers();
     const { host, id } = first[0]!;
     await tsctl("restart --verify 0s");
@@ -71,13 +90,21 @@ test.serial("a replica keeps its container until its service is changed or force
     );
     t.is(await tsctl("exec web cat /etc/hostname"), `${id}\n`);
 
+    // With this period, no node is declared down while it reboots.
+    await tsctl("cluster update --dispatcher-heartbeat 2m");
+    await reboot(5);
+
+    await tsctl("node update --availability pause host1");
     await tsctl("up --resolve-image never --verify 0s --force-recreate");
+    await tsctl("node update --availability active host1");
     t.true(await hasRows(1));
     await cluster.until("the old container is gone", () => containers("-a").every((one) => one.id !== id));
+    t.like(containers(), [{ host: "host2" }]);
+    await reboot(2);
     write("greeting", "hello\n");
     await tsctl("stop");
     await tsctl("up --resolve-image never --verify 0s");
-    t.is(await tsctl("exec web cat /rows"), "hi secret\nhello secret\n");
+    t.is(await tsctl("exec web cat /rows"), "hi secret\nhi secret\nhello secret\n");
     await tsctl("down");
     await cluster.until("no container is left", () => containers("-a").length === 0);
   });

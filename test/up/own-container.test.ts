@@ -2,13 +2,19 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
-import { Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
-import { TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
+import { Node, Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { NodeSpec_Availability as Availability } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
+import { NodeStatus_State as NodeState, TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { afterForce, haveSameContainer } from "../../src/manager/features/stacks/containers/plan.js";
+import { NO_TASK_HOOKS } from "../../src/manager/orchestrator/task-hooks.js";
+import { FORMER_NODE_WAIT_MS, isComingBack } from "../../src/manager/scheduler/former-node.js";
+import { NodeEntry } from "../../src/manager/scheduler/node-entry.js";
+import { requirementsOf } from "../../src/manager/scheduler/requirements.js";
 import { isOnNode } from "../../src/manager/task-rules/task-life.js";
 import { taskIdOfContainer } from "../../src/model/labels/container-task.js";
 import { TASK_LABEL, TASK_NAME_LABEL } from "../../src/model/labels/spec-labels.js";
 import { CONTAINER_LABEL } from "../../src/model/labels/task-label.js";
+import { taskRefusal } from "../../src/model/status/task-report.js";
 import { isRunningWanted } from "../../src/model/task-states.js";
 import { containerOf } from "../../src/model/workload.js";
 import { execute } from "../cli/run.js";
@@ -20,7 +26,7 @@ const NOW = { failure_action: "continue", order: "start-first" };
 /** A container has the id of the task for which it was created. */
 const containerFor = (task: Task): string => task.annotations!.labels[CONTAINER_LABEL] ?? task.id;
 
-async function startProject(t: ExecutionContext, deploy: object = {}) {
+async function startProject(t: ExecutionContext, deploy: object = {}, others: object = {}) {
   t.timeout(300_000);
   const cluster = await TestCluster.start(t, 2);
   const { store } = cluster.manager;
@@ -51,7 +57,7 @@ async function startProject(t: ExecutionContext, deploy: object = {}) {
   const policies = { update_config: NOW, rollback_config: NOW, restart_policy: { delay: "0s" } };
   const up = (image: string, flags = "") => {
     const web = { image, deploy: { ...policies, ...deploy } };
-    writeFileSync(file, JSON.stringify({ name: "shop", services: { web } }));
+    writeFileSync(file, JSON.stringify({ name: "shop", services: { web, ...others } }));
     return compose(`up --resolve-image never ${flags}`.trim());
   };
   await up("web:1");
@@ -129,6 +135,91 @@ test("a replica that has run on another node does not return to its old containe
     await run(`node update --availability active ${nodeId}`);
   }
   t.not((await containers())[0], first);
+});
+
+/** The engine of a node on which Docker is away, or has not passed its test. */
+const NO_DOCKER = { plugins: [{ type: "Runtime", name: "process" }] };
+
+/** Starts a project, and ends a replica after its node has registered again without Docker, as after a reboot. */
+async function reboot(t: ExecutionContext, deploy: object = {}, others: object = {}) {
+  const { cluster, running, containers, end } = await startProject(t, deploy, others);
+  await containers();
+  const task = running().find(({ serviceAnnotations }) => serviceAnnotations!.name === "shop_web")!;
+  const agent = cluster.agents.find(({ nodeId }) => nodeId === task.nodeId)!;
+  const register = async (more: typeof agent.more) => {
+    agent.more = more;
+    await agent.start();
+    await cluster.manager.idle();
+  };
+  const next = () => cluster.tasks(task.serviceId).find(({ id, slot }) => slot === task.slot && id !== task.id);
+  const waits = () => taskRefusal(next()?.status).hold?.kind === "container";
+  await register({ engine: NO_DOCKER });
+  await end(task);
+  await cluster.until("the next task waits for the node", waits);
+  return {
+    cluster,
+    agent,
+    register,
+    waits,
+    async successor(): Promise<{ hasMoved: boolean; isInOldContainer: boolean }> {
+      await cluster.until("the next task runs", () => next()!.status!.state === RUNNING);
+      return { hasMoved: next()!.nodeId !== task.nodeId, isInOldContainer: containerFor(next()!) === task.id };
+    },
+  };
+}
+
+for (const [title, deploy, others] of [
+  ["a replica", {}, {}],
+  ["one of three replicas", { replicas: 3 }, {}],
+  [
+    "a replica with a sidecar",
+    { update_config: {}, rollback_config: {} },
+    { side: { image: "side:1", network_mode: "service:web" } },
+  ],
+] as const) {
+  test(`after a reboot, ${title} waits for the engine that has its container`, async (t) => {
+    const { register, successor } = await reboot(t, deploy, others);
+    await register({});
+    t.deepEqual(await successor(), { hasMoved: false, isInOldContainer: true });
+  });
+}
+
+test("a replica stops waiting for its container when the node is declared down", async (t) => {
+  const { cluster, agent, successor } = await reboot(t);
+  await cluster.pass(
+    FORMER_NODE_WAIT_MS / 2,
+    cluster.agents.filter((one) => one !== agent),
+  );
+  t.deepEqual(await successor(), { hasMoved: true, isInOldContainer: false });
+});
+
+test("a replica waits only a minute for an engine that stays away", async (t) => {
+  const { cluster, waits, successor } = await reboot(t);
+  await cluster.pass(FORMER_NODE_WAIT_MS - 5000);
+  t.true(waits());
+  await cluster.pass(5000);
+  t.deepEqual(await successor(), { hasMoved: true, isInOldContainer: false });
+});
+
+test("a replica waits for what a node gets back by itself, and for nothing else", (t) => {
+  const { READY, DISCONNECTED, UNKNOWN, DOWN } = NodeState;
+  const description = { engine: NO_DOCKER };
+  for (const [title, state, more, constraints, expected] of [
+    ["ready", READY, {}, [], false],
+    ["without a session", DISCONNECTED, {}, [], true],
+    ["not heard of by a new leader", UNKNOWN, {}, [], true],
+    ["without an engine", READY, { description }, [], true],
+    ["down", DOWN, {}, [], false],
+    ["paused", READY, { description, spec: { availability: Availability.PAUSE } }, [], false],
+    ["drained", UNKNOWN, { spec: { availability: Availability.DRAIN } }, [], false],
+    ["ruled out", READY, { description }, ["node.id!=a"], false],
+  ] as const) {
+    const entry = new NodeEntry("a", 0, 0);
+    entry.setNode(Node.fromPartial({ id: "a", status: { state }, ...more }));
+    const runtime = { $case: "container", value: { image: "web:1" } } as const;
+    const task = Task.fromPartial({ spec: { runtime, placement: { constraints: [...constraints] } } });
+    t.is(isComingBack(entry, requirementsOf(task, "spread", NO_TASK_HOOKS)), expected, title);
+  }
 });
 
 test("the container of an update that was undone before it took over is not the replica's", async (t) => {

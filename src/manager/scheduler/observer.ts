@@ -70,6 +70,11 @@ export class Observer {
     );
   }
 
+  /** Schedules the tasks again that have waited long enough for their former nodes. */
+  releaseHeld(nowMs: number): void {
+    for (const id of this.pending.release(({ untilMs }) => untilMs <= nowMs)) this.#taskIds.add(id);
+  }
+
   /** Settles a decision that is in the store now, or never will be. Until then, the decision takes precedence over the store. */
   settle(taskId: string): void {
     const reservation = this.state.place(taskId);
@@ -128,6 +133,7 @@ export class Observer {
     else if (!this.state.setNode(node, this.#proxies?.runOn(read, node))) return;
     this.#hasNewCapacity = true;
     this.pending.retryNode(id);
+    for (const taskId of this.pending.release(({ nodeId }) => nodeId === id)) this.#taskIds.add(taskId);
   }
 
   #resyncTask(id: string, task: Task | undefined, read: StoreReader, nowMs: number): void {

@@ -8,6 +8,12 @@ import { PendingGroup, type QueuedTask } from "./pending-group.js";
 import { versionKey } from "./recent-failures.js";
 import { ANY_NODE, VolumeTasks } from "./volume-tasks.js";
 
+/** The node for which a task is held, and until when. */
+interface Held {
+  readonly nodeId: string;
+  readonly untilMs: number;
+}
+
 export class PendingTasks {
   readonly #features: TaskHooks;
   /** The tasks whose volumes have yet to be looked at, or keep them waiting. Those that may run anywhere join their groups afterwards. */
@@ -16,6 +22,8 @@ export class PendingTasks {
   readonly #waiting = new Map<string, QueuedTask>();
   /** The tasks that wait for a certain node, by the id of the node. */
   readonly #preassigned = new Map<string, Map<string, Task>>();
+  /** The replicas that wait for the nodes with their containers, by the id of the task. */
+  readonly #held = new Map<string, Held>();
   readonly #dueGroups = new Set<PendingGroup>();
   readonly #dueTasks = new Map<string, Task>();
 
@@ -37,8 +45,28 @@ export class PendingTasks {
     return this.#dueTasks.values();
   }
 
+  /** When the first held task has waited long enough. */
+  get heldUntilMs(): number | undefined {
+    if (this.#held.size === 0) return undefined;
+    return this.#held.values().reduce((first, { untilMs }) => Math.min(first, untilMs), Number.POSITIVE_INFINITY);
+  }
+
+  /** Sets a task aside until it is released or added again. */
+  hold(task: Task, nodeId: string, untilMs: number): void {
+    this.delete(task.id, task.nodeId);
+    this.#held.set(task.id, { nodeId, untilMs });
+  }
+
+  /** Forgets some held tasks. @returns their ids, for the caller to add them again */
+  release(isDue: (held: Held) => boolean): readonly string[] {
+    const ids = [...this.#held].filter(([, held]) => isDue(held)).map(([id]) => id);
+    for (const id of ids) this.#held.delete(id);
+    return ids;
+  }
+
   /** @param hasCompanions whether the task is decided on by itself, as those with volumes are */
   add(task: Task, hasCompanions = false): void {
+    this.#held.delete(task.id);
     if (task.nodeId !== "" && !hasCompanions) {
       const tasks = this.#preassigned.get(task.nodeId) ?? new Map<string, Task>();
       this.#preassigned.set(task.nodeId, tasks);
@@ -71,6 +99,7 @@ export class PendingTasks {
       this.#dueTasks.delete(taskId);
       if (tasks.size === 0) this.#preassigned.delete(nodeId);
     }
+    this.#held.delete(taskId);
     this.withVolumes.delete(taskId);
     const waiting = this.#waiting.get(taskId);
     if (waiting) this.deleteWaiting(waiting);

@@ -6,8 +6,10 @@
 
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { timestampMs } from "../../api/time.js";
 import type { Clock } from "../../async/clock.js";
 import { acceptsTasks } from "../../model/nodes/node-state.js";
+import { ownerName } from "../../model/sidecars.js";
 import { refusedFields } from "../../model/status/task-report.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Store } from "../../store/store.js";
@@ -20,13 +22,13 @@ import { isProjectReplica } from "../task-rules/own-container.js";
 import { isAttachment, isSchedulable, statusAt } from "../task-rules/task-life.js";
 import type { ClusterState } from "./cluster-state.js";
 import { type BackSince, ColdStart } from "./cold-start.js";
-import { sameFacts } from "./node-entry.js";
+import { FORMER_NODE_WAIT_MS, formerEntry, isComingBack } from "./former-node.js";
+import { type NodeEntry, sameFacts } from "./node-entry.js";
 import { Observer } from "./observer.js";
 import { type PendingGroup, rulesOf } from "./pending-group.js";
 import { type Decision, GroupPlacement, placeOnItsNode, refused } from "./placement.js";
 import type { Ranking, RankingRules } from "./ranking.js";
 import { Rankings } from "./rankings.js";
-import { failureRank } from "./recent-failures.js";
 import { type Requirements, requirementsOf } from "./requirements.js";
 import { clusterStrategy, type Strategy } from "./strategy.js";
 import type { VolumeBinding } from "./volume-binding.js";
@@ -70,6 +72,7 @@ export class Scheduler implements Reconciler {
   readonly #rankings: Rankings;
   readonly #awaitsSurveys: boolean;
   readonly #coldStart: ColdStart | undefined;
+  readonly #beganMs: number;
   #strategy: Strategy = "spread";
 
   constructor(store: Store, clock: Clock, { features, seed = 0, awaitsSurveys = false, backSince }: SchedulerOptions) {
@@ -81,6 +84,7 @@ export class Scheduler implements Reconciler {
     this.#awaitsSurveys = awaitsSurveys;
     this.#store = store;
     this.#clock = clock;
+    this.#beganMs = clock.now();
     this.#observer = new Observer(seed, features);
     this.#rankings = new Rankings(this.#observer.state);
     this.#coldStart = backSince && new ColdStart(this.#observer.state, backSince, clock.now());
@@ -103,6 +107,7 @@ export class Scheduler implements Reconciler {
     let inFlight: Promise<unknown> = Promise.resolve();
     let waiting: Decision[] = [];
     this.#observer.pending.retell(this.#clock.now());
+    this.#observer.releaseHeld(this.#clock.now());
     if (this.#coldStart?.takeRetry(this.#clock.now())) this.#observer.pending.retryGroups();
     for (;;) {
       const decisions = this.slice();
@@ -121,9 +126,10 @@ export class Scheduler implements Reconciler {
       }
       await this.#store.turns.next();
     }
-    const retellAtMs = this.#observer.pending.retell(this.#clock.now());
-    const retryAtMs = this.#coldStart?.retryAtMs;
-    return retryAtMs === undefined ? retellAtMs : Math.min(retryAtMs, retellAtMs ?? retryAtMs);
+    const { pending } = this.#observer;
+    const timesMs = [pending.retell(this.#clock.now()), pending.heldUntilMs, this.#coldStart?.retryAtMs];
+    const dueMs = timesMs.filter((atMs) => atMs !== undefined);
+    return dueMs.length > 0 ? Math.min(...dueMs) : undefined;
   }
 
   /**
@@ -206,6 +212,11 @@ export class Scheduler implements Reconciler {
         : byVolumes(task);
     for (const task of pending.withVolumes.due) {
       if (!budget.spend(TASK_WORK)) return;
+      // A task with sidecars joins no group, and the sidecars follow it.
+      const isOwner = this.#companions?.concerns(read, task) && ownerName(task.spec) === undefined;
+      const former = isOwner && formerEntry(read, this, task);
+      if (former && this.#holdFor(former, task, requirementsOf(task, this.#strategy, this.features), decisions))
+        continue;
       const outcome = state.withoutPredecessor(task, () => place(task));
       if (outcome.kind === "waits") {
         pending.withVolumes.rest(task, outcome.keys);
@@ -260,23 +271,32 @@ export class Scheduler implements Reconciler {
     return false;
   }
 
-  /** Places the replicas of a project on the nodes that have their containers, where those take them. */
+  /** Places the replicas of a project on the nodes that have their containers, where those take them now or soon. */
   #returnToContainers(group: PendingGroup, decisions: Decision[], nowMs: number): void {
-    const { containers } = this.features;
-    if (!containers || !isProjectReplica(group.first()!.task)) return;
+    if (!isProjectReplica(group.first()!.task)) return;
     const { pending, state } = this.#observer;
+    const wanted = group.requirements(this.#strategy);
     for (const waiting of group.all()) {
       const { task } = waiting;
-      const former = this.#store.view((read) => containers.formerNode(read, task));
-      const entry = former && state.entry(former.nodeId);
-      if (!entry || entry.isDiskFull || (former.failsToStart && failureRank(entry, group.rules.version) > 0)) continue;
-      const wanted = group.requirements(this.#strategy);
+      const entry = this.#store.view((read) => formerEntry(read, this, task));
+      if (!entry || this.#holdFor(entry, task, wanted, decisions)) continue;
       const decision = placeOnItsNode(task, state, wanted, group.rules, entry.id);
       if (!decision.entry) continue;
       decisions.push(decision);
       pending.deleteWaiting(waiting);
       this.#coldStart?.placedOne(task, entry.id, nowMs);
     }
+  }
+
+  /** Sets a task aside while its former node comes back. @returns whether the task waits */
+  #holdFor(former: NodeEntry, task: Task, wanted: Requirements, decisions: Decision[]): boolean {
+    // The time without a leader does not count, because the leader's own host may be the one that has rebooted.
+    const untilMs = Math.max(Math.floor(timestampMs(task.meta?.createdAt)), this.#beganMs) + FORMER_NODE_WAIT_MS;
+    if (this.#clock.now() >= untilMs || !isComingBack(former, wanted)) return false;
+    this.#observer.pending.hold(task, former.id, untilMs);
+    const node = former.node?.description?.hostname || former.id;
+    decisions.push(refused(task.id, { kind: "hold", hold: { kind: "container", node } }));
+    return true;
   }
 
   /** Places the service's first replica where a cold start asks for that. @returns how many more tasks of the group may be placed now */

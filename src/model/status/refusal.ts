@@ -75,6 +75,7 @@ const HOLD = oneOf(
     predecessor: "waits for task {taskId} to stop",
     "lost-predecessor": "waits for task {taskId} to stop on node {node}, which {text}",
     namesake: "waits for task {taskId} of the removed service of this name to stop on node {node}: {text}",
+    container: "waits up to 60 s for node {node}, which has the replica's container",
     volume: "volume {volume} {text}",
     task: "waits for task {taskId} {text}",
   },
@@ -145,5 +146,5 @@ export function writeObjection(objection: Objection): string {
 
 /** Whether a hold ends by itself. */
 export function isPassing({ kind }: { readonly kind: string }): boolean {
-  return kind === "predecessor" || kind === "moving" || kind === "backup" || kind === "restore";
+  return ["predecessor", "container", "moving", "backup", "restore"].includes(kind);
 }

@@ -23,6 +23,7 @@ const SENTENCES: Readonly<Record<string, Refusal>> = {
   "uses the network of service vpn, which does not exist: do this": { kind: "no-owner", owner: "vpn", ...HELP },
   "waits for a task of vpn in slot 1, whose network it uses": { kind: "no-owner-task", owner: "vpn", text: "in slot 1" },
   "waits up to 30 s for the service's other nodes to return after a cold start": { kind: "cold-start" },
+  "waits up to 60 s for node h1, which has the replica's container": held({ kind: "container", node: "h1" }),
   "volume data is on node h1, which was removed: do this": held({ kind: "node-removed", ...WHERE, ...HELP }),
   "volume data is on node h1, which runs no containers: do this": held({ kind: "stranded", ...WHERE, text: "runs no containers: do this" }),
   "volume data has not been checked on node h1 since the cluster was restored: do this": held({ kind: "unchecked", ...WHERE, ...HELP }),
@@ -53,9 +54,9 @@ for (const [sentence, refusal] of Object.entries(SENTENCES)) {
   });
 }
 
-test("only a copy and a task that is stopping end by themselves", (t) => {
+test("only a copy, a task that is stopping and the wait for a container end by themselves", (t) => {
   const passing = Object.values(SENTENCES).flatMap(({ hold }) => (hold && isPassing(hold) ? hold.kind : []));
-  t.deepEqual(passing, ["moving", "backup", "restore", "predecessor"]);
+  t.deepEqual(passing, ["container", "moving", "backup", "restore", "predecessor"]);
 });
 
 /** Free text of the worst kind: our own sentences and their clauses. */

@@ -10,9 +10,10 @@ import type { StoreReader } from "../../../../store/tables.js";
 import { nodeNameOf } from "../../../calls/names.js";
 import { newTask } from "../../../orchestrator/new-task.js";
 import type { Companions, RankingView } from "../../../scheduler/companions.js";
+import { formerEntry } from "../../../scheduler/former-node.js";
 import type { NodeEntry } from "../../../scheduler/node-entry.js";
 import { rulesOf } from "../../../scheduler/pending-group.js";
-import { placeOne } from "../../../scheduler/placement.js";
+import { placeOne, placeOnItsNode } from "../../../scheduler/placement.js";
 import { requirementsOf } from "../../../scheduler/requirements.js";
 import type { PlacementView, VolumeDecision } from "../../../scheduler/volume-binding.js";
 import { ANY_NODE } from "../../../scheduler/volume-tasks.js";
@@ -69,8 +70,11 @@ function placeOwner(read: StoreReader, view: RankingView, task: Task, demand: Vo
   const narrowed = { ...task, spec: { ...task.spec!, placement: { ...own, constraints: unfit } } };
   const byVolumes = new VolumePlacement(read, view).place(narrowed, demand);
   if (byVolumes.kind !== "anywhere") return byVolumes;
-  const ranking = view.rankingOf(requirementsOf(narrowed, view.strategy, view.features), rulesOf(task));
-  const decision = placeOne(task, view.state, ranking, rulesOf(task));
+  const wanted = requirementsOf(narrowed, view.strategy, view.features);
+  const rules = rulesOf(task);
+  const former = formerEntry(read, view, task);
+  const back = former && placeOnItsNode(task, view.state, wanted, rules, former.id);
+  const decision = back?.entry ? back : placeOne(task, view.state, view.rankingOf(wanted, rules), rules);
   return decision.entry ? { kind: "placed", decision } : { kind: "waits", refusal: decision.refusal, keys };
 }
 
