@@ -8,9 +8,11 @@ import {
   TaskState,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { readLevelRecord, writeLevelRecord } from "../../../src/manager/cluster-level.js";
+import type { Surveyor } from "../../../src/manager/features/storage/volumes/node-survey.js";
 import { OWN_VOLUMES } from "../../../src/manager/features/storage/volumes/own-volumes.js";
 import { noteRemoval } from "../../../src/manager/features/storage/volumes/pruned-volumes.js";
 import { PINS } from "../../../src/manager/features/storage/volumes/records.js";
+import { checkService } from "../../../src/manager/features/storage/volumes/service-checks.js";
 import { oneOffMounts } from "../../../src/manager/features/tasks/one-off/mounts.js";
 import { ANONYMOUS_DATA_LABEL } from "../../../src/model/labels/node-labels.js";
 import { KEEPS_VOLUMES_LABEL } from "../../../src/model/labels/task-label.js";
@@ -19,6 +21,7 @@ import { MEANING_LABEL } from "../../../src/model/stacks/compose-meaning.js";
 import { dataDirectoryOf } from "../../../src/model/volumes/database-programs.js";
 import { keepsPath, replicaOf } from "../../../src/model/volumes/replica-volumes.js";
 import { volumeUses } from "../../../src/model/volumes/volume-use.js";
+import { writeContext } from "../service-write.js";
 import { on, type SpecDraft, specOf, VolumeWorld } from "./volume-world.js";
 
 const PGDATA = "/var/lib/postgresql/data";
@@ -275,4 +278,20 @@ test("the leader lists a replica's own volumes for a return to Docker, also whil
   await world.deploy("db", { ...DATABASE, volumes: [{ source: hex(1), target: PGDATA }] });
   await world.pass(1000);
   t.deepEqual([listed(), world.running("db").map(namesOf)], [[], [[hex(1)]]]);
+});
+
+test("a volume that becomes a replica's own during a check is not taken for missing", async (t) => {
+  const world = await worldOf(t);
+  await world.deploy("db", PROJECT);
+  let written: Promise<void> | undefined;
+  const survey: Surveyor["survey"] = async (...question) => {
+    const answer = await world.volumes.surveyor.survey(...question);
+    written ??= write(world, "/data");
+    await written;
+    return answer;
+  };
+  const request = { serviceId: world.idOf("db"), spec: specOf("db", PROJECT) };
+  const { warnings } = await checkService(writeContext(world.store, "a"), request, { survey });
+  t.like(world.pin(hex(1)), { hasData: true });
+  t.deepEqual(warnings, []);
 });

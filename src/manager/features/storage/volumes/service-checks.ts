@@ -20,7 +20,7 @@ import { changedDefinitions, definitionProblem } from "./definition-check.js";
 import { directoriesOf, directoryProblem, directoryWarnings } from "./directory-checks.js";
 import { renameGuesses, switchedMounts, unmountedVolumes } from "./left-data-guesses.js";
 import { earlierVolumes } from "./left-data-warnings.js";
-import type { Surveyor } from "./node-survey.js";
+import type { Survey, Surveyor } from "./node-survey.js";
 import { checkScaleUp } from "./scale-up.js";
 import { serviceWarnings, warningText } from "./service-warnings.js";
 import { volumeNamesOf } from "./volume-users.js";
@@ -66,11 +66,19 @@ export async function checkService(
   store.view((read) => checkWrite(write, read));
   await checkDefinitions(write, surveyor);
   const service = proposed(stored, spec);
-  const names = store.view((read) => volumeNamesOf(service, read));
-  const earlier = store.view((read) => earlierVolumes({ service, stored }, read));
   // Only a deployment says which services it stops. It knows the whole stack, and so need not guess at a rename.
   const unmounted = stored || stopped ? [] : store.view((read) => unmountedVolumes(service, read));
-  const survey = await surveyor.survey([...new Set([...names, ...earlier, ...unmounted])], !stored, "look", true);
+  const namesNow = (): ReadonlySet<string> =>
+    store.view(
+      (read) => new Set([...volumeNamesOf(service, read), ...earlierVolumes({ service, stored }, read), ...unmounted]),
+    );
+  let asked: ReadonlySet<string>;
+  let survey: Survey;
+  // A volume that becomes a replica's own while the nodes are asked would seem to be missing.
+  do {
+    asked = namesNow();
+    survey = await surveyor.survey([...asked], !stored, "look", true);
+  } while (!namesNow().isSubsetOf(asked));
   store.view((read) => checkScaleUp(write, survey, read));
   const found = store.view((read) => [
     ...serviceWarnings(
