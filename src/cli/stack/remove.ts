@@ -30,7 +30,7 @@ export async function removeStacks(invocation: Invocation, isDown = false): Prom
       await refuseHeldRemoval(connection, stack);
       const services = await listServices(connection, { labels: { [STACK_LABEL]: stack } });
       const staying = await stayingVolumes(connection, services);
-      const spread = isDown ? await spreadTasks(connection, services) : [];
+      const spread = await spreadTasks(connection, isDown ? services : []);
       for (const line of await removalWarnings(connection, services)) display.warn(line);
       await beforeRemoval(connection, stack, services);
       const left = await removeStack(connection, stack, {

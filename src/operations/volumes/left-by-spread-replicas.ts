@@ -1,23 +1,33 @@
 /** Finds the files that the spread replicas of a project leave in anonymous volumes. No pin gives them to a new service. */
-import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { keepsVolumes, replicaOf } from "../../model/volumes/replica-volumes.js";
+import { cleanPath } from "../../model/volumes/volume-directories.js";
 import { isSpread } from "../../model/volumes/volume-use.js";
+import { mountsOf } from "../../model/workload.js";
 import type { Connection } from "../connection.js";
 import { listTasks } from "../objects.js";
-import { nodesText } from "./filled-copies.js";
+import { type KeptCopy, nodesText } from "./filled-copies.js";
 import { observeVolumes } from "./left-by-removal.js";
 
+/** The service of each task, by the task's id. */
+type SpreadTasks = ReadonlyMap<string, Service>;
+
 /** Lists the tasks of those services whose anonymous volumes only pass from one task to the next. */
-export async function spreadTasks(connection: Connection, services: readonly Service[]): Promise<readonly Task[]> {
+export async function spreadTasks(connection: Connection, services: readonly Service[]): Promise<SpreadTasks> {
   const spread = services.filter(({ spec }) => spec && isSpread(spec) && keepsVolumes(replicaOf(spec)));
-  return spread.length > 0 ? listTasks(connection, { serviceIds: spread.map(({ id }) => id) }) : [];
+  const tasks = spread.length > 0 ? await listTasks(connection, { serviceIds: spread.map(({ id }) => id) }) : [];
+  return new Map(tasks.map(({ id, serviceId }) => [id, spread.find((service) => service.id === serviceId)!]));
 }
 
 /** Returns a warning for each service whose removed tasks have left files. A server may write them when it stops. */
-export async function leftAnonymousVolumes(connection: Connection, removed: readonly Task[]): Promise<string[]> {
-  if (removed.length === 0) return [];
-  const taskIds = new Set(removed.map(({ id }) => id));
-  const kept = (await observeVolumes(connection))?.kept?.filter(({ taskId }) => taskIds.has(taskId)) ?? [];
+export async function leftAnonymousVolumes(connection: Connection, removed: SpreadTasks): Promise<string[]> {
+  if (removed.size === 0) return [];
+  const isLeft = ({ taskId, target }: KeptCopy): boolean => {
+    const service = removed.get(taskId);
+    // A volume that was brought back is mounted by its name, also after the next up.
+    return !!service && !mountsOf(service.spec).some((one) => one.source !== "" && cleanPath(one.target) === target);
+  };
+  const kept = (await observeVolumes(connection))?.kept?.filter(isLeft) ?? [];
   return [...Map.groupBy(kept, ({ service }) => service)].map(([service, copies]) => {
     const targets = [...new Set(copies.map(({ target }) => target))].sort().join(", ");
     const nodes = [...new Map(copies.map((copy) => [copy.node, copy])).values()];
