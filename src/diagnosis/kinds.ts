@@ -31,6 +31,7 @@ import { spreadProblems } from "./services/crowded-replicas.js";
 import { discardedSettingProblems } from "./services/discarded-settings.js";
 import { failedHookProblems } from "./services/failed-hooks.js";
 import { frozenProblems } from "./services/frozen-tasks.js";
+import { openDatabaseProblems } from "./services/open-databases.js";
 import { memoryKillProblem, rollbackProblem } from "./services/past-failures.js";
 import { pullProblems } from "./services/pull-problems.js";
 import { restoredScheduleProblem } from "./services/schedule-problems.js";
@@ -103,6 +104,7 @@ export const KINDS = table({
   "network-filling": { inCluster: fillingNetworkProblems },
   rehearsal: { inCluster: rehearsalProblem },
   "ignored-label": { inCluster: objectLabelProblems, inService: serviceLabelProblems },
+  "database-open": { inCluster: openDatabaseProblems },
   "anonymous-data": { inService: anonymousProblem },
   "directory-untied": { inService: untiedDirectoryProblem },
   "replica-started-empty": { inService: keptVolumeProblem },

@@ -1,7 +1,7 @@
 /** Follows both allow lists from tsctl to the packets, with real daemons. The host "router" stands for the internet. */
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { writeFileSync } from "node:fs";
+import { symlinkSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import type { ExecutionContext } from "ava";
 import { taskProcess } from "../../scripts/demo/task-process.js";
@@ -40,8 +40,11 @@ function setUpHosts(cluster: Cluster): void {
 }
 
 /** Returns whether a client gets an answer at the mesh's port of each host, and at the port in host mode. */
-function answers(cluster: Cluster, client: string): readonly boolean[] {
-  const urls = [...HOSTS.map((host) => `${cluster.host(host).address}:8080`), `${cluster.host("host1").address}:8081`];
+function answers(cluster: Cluster, client: string, port = 8080): readonly boolean[] {
+  const urls = [
+    ...HOSTS.map((host) => `${cluster.host(host).address}:${port}`),
+    `${cluster.host("host1").address}:${port + 1}`,
+  ];
   const curl = (url: string) => `curl --silent --max-time 10 --interface ${client} ${url} || true`;
   return urls.map((url) => cluster.run("router", ["sh", "-c", curl(url)]) === `web ${client}`);
 }
@@ -159,6 +162,27 @@ async function checkNames(t: ExecutionContext, cluster: Cluster): Promise<void> 
   t.notRegex(why(), /asked for/);
 }
 
+/** The server is recognized by its command. */
+async function checkDatabase(t: ExecutionContext, cluster: Cluster): Promise<void> {
+  const server = join(cluster.directory, "postgres");
+  symlinkSync(process.execPath, server);
+  const ports = ["--publish", "8090:80", "--publish", "mode=host,published=8091,target=80"];
+  const place = ["--constraint", "node.hostname==host1", "--env", "TASK_NAME=web"];
+  const created = cluster.outcome(["service", "create", "--name", "pg", ...ports, ...place, "--", server, SERVER[1]!]);
+  t.is(created.status, 0, created.stderr);
+  t.regex(created.stderr.replace(/\s+/g, " "), /ports 8090-8091\/tcp admit only private addresses/);
+  await cluster.until("the LAN is served", () => answers(cluster, PRIVATE, 8090).every(Boolean));
+  t.deepEqual(answers(cluster, STRANGER, 8090), [false, false, false]);
+  const checked = (client: string) => cluster.outcome(["net", "check", client, "8090"]).stdout.replace(/\s+/g, " ");
+  t.regex(checked(STRANGER), /pg is a database, so its port 8090 admits only private addresses/);
+  t.notRegex(checked(PRIVATE), /is a database, so/);
+  t.notRegex(cluster.outcome(["why", "pg"]).stdout, /every address/);
+
+  cluster.control(["service", "update", "--allow-from-add", `${STRANGER}:8090`, "pg"]);
+  await cluster.until("the entry holds", () => answers(cluster, STRANGER, 8090).join() === "true,true,false");
+  t.deepEqual(answers(cluster, PRIVATE, 8090), [false, false, true]);
+}
+
 async function check(t: ExecutionContext, cluster: Cluster): Promise<void> {
   const create = (name: string, ...more: readonly string[]) => {
     const place = ["--network", "shop", "--constraint", "node.hostname==host1", "--env", `TASK_NAME=${name}`];
@@ -209,6 +233,7 @@ async function check(t: ExecutionContext, cluster: Cluster): Promise<void> {
     running(cluster, "web").map(({ id }) => id),
     [first!.id],
   );
+  await checkDatabase(t, cluster);
 }
 
 kernelTest.serial("a service's lists hold on every node, and change while its task runs", { needs: NEEDS }, (t) =>

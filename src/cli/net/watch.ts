@@ -1,4 +1,5 @@
 /** Implements `tsctl net inspect SERVICE --watch`. */
+
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import {
   type ConnectionEvent,
@@ -9,11 +10,13 @@ import {
 } from "../../api/generated/tswarm/v1/task_traffic.js";
 import { pause } from "../../async/timeout.js";
 import { endText } from "../../diagnosis/connections/calls.js";
+import { enforcedIn } from "../../diagnosis/connections/lists.js";
 import { type PeerFinder, peerFinder } from "../../diagnosis/connections/peers.js";
 import { startedTasks } from "../../diagnosis/connections/survey.js";
 import { hostOf, shownTaskName } from "../../diagnosis/wording.js";
 import { enforcesAllowLists } from "../../model/labels/node-labels.js";
 import { ALLOW_FROM_LABEL, ALLOW_TO_LABEL } from "../../model/network/allow-lists.js";
+import { enforcedClients } from "../../model/network/list-ports.js";
 import { networkOfNode } from "../../model/network/node-local-networks.js";
 import { hasEnded } from "../../model/task-states.js";
 import { counted, formatEnum } from "../../model/text/format.js";
@@ -93,7 +96,7 @@ class Watch {
     if (!service) return false;
     const tasks = startedTasks(this.snapshot, service);
     // Every node checks the clients of the routing mesh.
-    const hasClientList = service.spec?.annotations?.labels[ALLOW_FROM_LABEL] !== undefined;
+    const hasClientList = enforcedClients(enforcedIn(this.snapshot, service).spec) !== undefined;
     const checking = [...this.snapshot.nodes.values()].filter(
       ({ description, status }) =>
         hasClientList && status?.state === NodeState.READY && enforcesAllowLists(description),

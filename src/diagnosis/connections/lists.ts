@@ -1,4 +1,5 @@
 /** Words the refusals of a service's lists, and judges its clients. Destinations are in destinations.ts. It is pure. */
+
 import type { Node, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { PRE_START_OF_LABEL } from "../../model/hooks/pre-start.js";
 import { outerAddress } from "../../model/labels/node-labels.js";
@@ -8,15 +9,15 @@ import {
   ALLOW_FROM_LABEL,
   type AllowLabel,
   type AllowList,
-  allowListOf,
   allowsClient,
   clientsOf,
   readAllowList,
   scopeText,
   type TransportPort,
 } from "../../model/network/allow-lists.js";
-import { unpublishedScopes } from "../../model/network/list-ports.js";
+import { enforcedClients, unpublishedScopes } from "../../model/network/list-ports.js";
 import { addressesOf } from "../../model/network/node-addresses.js";
+import { asEnforced, hasDefaultAt, PRIVATE_CLIENTS } from "../../model/network/private-ports.js";
 import { ownerName } from "../../model/sidecars.js";
 import { serviceName } from "../../operations/objects.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
@@ -36,6 +37,11 @@ export interface ListRefusal {
   readonly isMistake?: boolean;
 }
 
+/** Returns a service with the default for a database's ports. The functions that judge clients take this form. */
+export function enforcedIn({ tasksByService, nodes }: ClusterSnapshot, service: Service): Service {
+  return asEnforced(service, tasksByService.get(service.id) ?? [], nodes.values());
+}
+
 /** Whether a port is closed to the clients that its service does not list. */
 export function hasClientList(service: Service, port: TransportPort): boolean {
   return listedClients(service, port) !== undefined;
@@ -49,6 +55,12 @@ export function listedClients(service: Service, port: TransportPort): ReturnType
 export function clientRefusal(service: Service, port: TransportPort, client: string): ListRefusal | undefined {
   const list = listOf(ALLOW_FROM_LABEL, service);
   if (allowsClient(list, port, client)) return undefined;
+  if (hasDefaultAt(service, port) && !list?.problem) {
+    return {
+      found: `service ${serviceName(service)} is a database, so its port ${port.port} admits only ${PRIVATE_CLIENTS}`,
+      remedy: `to allow ${client}, list it in the label ${ALLOW_FROM_LABEL} with all other clients of the port`,
+    };
+  }
   return refusal(
     ALLOW_FROM_LABEL,
     service,
@@ -106,6 +118,7 @@ export function sandboxOwner({ services }: ClusterSnapshot, service: Service | u
 
 export function listOf(label: AllowLabel, service: Service | undefined): AllowList | undefined {
   const [wrong] = label === ALLOW_FROM_LABEL ? unpublishedScopes(service?.spec) : [];
-  if (!wrong) return allowListOf(label, service?.spec?.annotations?.labels);
+  const text = label === ALLOW_FROM_LABEL ? enforcedClients(service?.spec) : service?.spec?.annotations?.labels[label];
+  if (!wrong) return text === undefined ? undefined : readAllowList(label, text);
   return { ...readAllowList(label, "none"), problem: `label ${label}: port ${scopeText(wrong)} is not published` };
 }

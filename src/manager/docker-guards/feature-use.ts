@@ -21,6 +21,7 @@ type ServiceState = Pick<Service, "spec"> & Partial<Pick<Service, "updateStatus"
 export interface ReturningHost {
   /** The host, if it is a worker. Otherwise one of Docker's managers may come to lead. */
   readonly worker: Node | undefined;
+  readonly services?: readonly Service[];
   /** The services without a task on the worker. */
   readonly servicesElsewhere: readonly Service[];
   readonly tasks?: readonly Task[];

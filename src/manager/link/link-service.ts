@@ -27,6 +27,7 @@ import { aborted, invalidArgument, unavailable } from "../../rpc/status-error.js
 import type { StoreEvent } from "../../store/change.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Dependencies } from "../dependencies.js";
+import { changesNodeAddresses, enforcedService, servicesWithPrivatePorts } from "../private-ports.js";
 import { changesRecovery, isHeld, isUnheard, RECOVERIES } from "../recovery-holds.js";
 import { storedRows } from "./absent-rows.js";
 import { AgentRequests } from "./agent-requests.js";
@@ -243,6 +244,8 @@ export class LinkService {
     } else if (event.kind === "node") {
       this.#dockerNodes.put(event.object.id, event.action === "remove" ? undefined : event.object);
       this.#refused?.nodeChanged(event);
+      if (changesNodeAddresses(event))
+        for (const service of this.#options.store.view(servicesWithPrivatePorts)) this.#serviceChanged(service);
       const { object: node, previous } = event;
       // A node that returns to Docker keeps its id and its addresses, and gossips rows of its own for them.
       const isDockerNow = isDockerNode(node.description) && !isDockerNode(previous?.description);
@@ -295,9 +298,10 @@ export class LinkService {
     const { id, spec } = service;
     const claim = hasSinglePrimary(spec?.task) && this.#options.store.view((read) => CLAIMS.get(read, id)?.claim);
     const { routeChecks, holds } = this.#options;
+    const enforced = this.#options.store.view((read) => enforcedService(read, service));
     const plain = this.#options.store.view((read) => isHeld(read, id))
       ? []
-      : serviceRows(service, this.#ingressId, routeChecks?.requestsOf(id), holds?.isBetweenTasks(id));
+      : serviceRows(enforced, this.#ingressId, routeChecks?.requestsOf(id), holds?.isBetweenTasks(id));
     const ofMesh = plain.find(({ networkId }) => networkId === this.#ingressId);
     this.#refused?.serviceChanged(id, ofMesh, this.#machine.revision + 1);
     const rows = plain.map((row) => (row === ofMesh && this.#refused?.amend(row)) || row);

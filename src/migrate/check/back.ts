@@ -40,6 +40,7 @@ export function returnFindings(survey: Survey, moving: Node | undefined): readon
     });
   const host: ReturningHost = {
     worker: mayLead ? undefined : moving,
+    services: survey.services,
     servicesElsewhere: survey.services.filter(({ id }) => !usedHere.has(id)),
     tasks: survey.tasks,
     cluster: survey.cluster.spec,

@@ -19,6 +19,10 @@ export const ALLOW_TO_LABEL = "tswarm.allow-to";
 /** The dispatcher adds these two to a task whose destinations include `public` or a name: see {@link clusterEdgeOf}. */
 export const NODE_ADDRESSES_LABEL = "tswarm.node-addresses";
 export const PROXY_PORTS_LABEL = "tswarm.proxy-ports";
+/** The leader names in a task the ports that have the default of databases: see private-ports.ts. */
+export const PRIVATE_PORTS_LABEL = "tswarm.private-ports";
+/** It holds that default's entries in a copy of a service that is never stored. */
+export const DEFAULT_CLIENTS_LABEL = "tswarm.default-clients";
 
 export type AllowLabel = typeof ALLOW_FROM_LABEL | typeof ALLOW_TO_LABEL;
 

@@ -8,6 +8,7 @@ import {
   type AllowList,
   allowListOf,
   coversPort,
+  DEFAULT_CLIENTS_LABEL,
   type PortScope,
   scopeText,
   type TransportPort,
@@ -40,7 +41,9 @@ export function unpublishedScopes(spec: PublishingSpec | undefined): readonly Po
 
 /** Returns the list of clients that nodes enforce. One with a wrong port closes all, since any may have been meant. */
 export function enforcedClients(spec: PublishingSpec | undefined): string | undefined {
-  return unpublishedScopes(spec).length > 0 ? "none" : spec?.annotations?.labels[ALLOW_FROM_LABEL];
+  if (unpublishedScopes(spec).length > 0) return "none";
+  const { [ALLOW_FROM_LABEL]: own, [DEFAULT_CLIENTS_LABEL]: byDefault } = spec?.annotations?.labels ?? {};
+  return own !== undefined && byDefault !== undefined ? `${own},${byDefault}` : (own ?? byDefault);
 }
 
 export function includesScope(outer: PortScope | undefined, inner: PortScope | undefined): boolean {

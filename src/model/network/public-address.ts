@@ -4,7 +4,7 @@ import { type AddressRun, mergeRuns, subtractRuns } from "./ip-ranges.js";
 
 const CARRIERS = "100.64.0.0/10";
 /** The ranges of RFC 1918, that of carriers' NAT which Tailscale uses too (RFC 6598), and the unique local addresses of IPv6 (RFC 4193). */
-const PRIVATE = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", CARRIERS, "fc00::/7"];
+export const PRIVATE: readonly string[] = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", CARRIERS, "fc00::/7"];
 
 /** All of IPv4, IPv6's global unicast range, and NAT64's well-known prefix, which only leads to public addresses. */
 const UNICAST = ["0.0.0.0/0", "2000::/3", "64:ff9b::/96"];

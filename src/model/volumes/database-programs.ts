@@ -83,6 +83,11 @@ export function databaseAt(program: Program, target: string): string | undefined
   )?.database.name;
 }
 
+/** Whether its image or its command shows that a program is a database's server. */
+export function isDatabaseServer(program: Program): boolean {
+  return serversOf(program).some(({ isNamed }) => isNamed);
+}
+
 /** Whether only its variables suggest that a program is a database. An application often has those too. */
 export function resemblesDatabase(program: Program): boolean {
   return serversOf(program).some(({ isNamed }) => !isNamed);

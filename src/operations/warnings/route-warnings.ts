@@ -9,6 +9,7 @@ import { openedRoute } from "../../model/ingress/route-opening.js";
 import { changedList } from "../../model/network/allow-list-labels.js";
 import { newlyListedPorts } from "../../model/network/listed-ports.js";
 import { serversOfNames } from "../../model/network/name-warnings.js";
+import { newDatabasePorts } from "../../model/network/private-ports.js";
 import { OWN_LEVEL } from "../../model/nodes/levels.js";
 import { newNativePorts } from "../../model/ports/native-ports.js";
 import { mayLoseProtection } from "../../model/updates/protections.js";
@@ -31,7 +32,7 @@ export async function routeWarnings(connection: Connection, change: ServiceChang
     !(change.current && changedList(change.current.spec, change.spec)) &&
     newlyListedPorts(change.current?.spec, change.spec).length === 0 &&
     serversOfNames(change.spec).length === 0 &&
-    [newNativePorts, newlyPublished, newlyWritten].every(
+    [newNativePorts, newDatabasePorts, newlyPublished, newlyWritten].every(
       (added) => added(change.spec, change.current?.spec).length === 0,
     )
   )

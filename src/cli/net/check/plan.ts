@@ -20,6 +20,7 @@ import {
 import { bareAddress } from "../../../model/network/address.js";
 import { CLOSED_PORT } from "../../../model/network/closed-port.js";
 import { nodeLocalDriver } from "../../../model/network/node-local-networks.js";
+import { asEnforced } from "../../../model/network/private-ports.js";
 import { isInterface } from "../../../model/ports/host-address.js";
 import { hasNativeIpv6 } from "../../../model/ports/native-ipv6.js";
 import { portRanges, publishedText } from "../../../model/ports/port-ranges.js";
@@ -101,7 +102,8 @@ export function planProbes({ nodes, networks, services, tasks }: ClusterFacts): 
     plan.tunnels(network);
     if (!network.spec?.ingress) plan.services(network, services);
   }
-  for (const service of services) plan.ports(service, isInternalOnly(service.spec, networks));
+  for (const service of services)
+    plan.ports(asEnforced(service, running, nodes), isInternalOnly(service.spec, networks));
   if (plan.hasPorts) plan.hosts();
   for (const service of services) plan.datagrams(service, tasks);
   return plan.probes;

@@ -4,7 +4,7 @@ import {
   type PortConfig,
   PortConfig_PublishMode as PublishMode,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { callingAddresses, listedClients } from "../../../diagnosis/connections/lists.js";
+import { callingAddresses, enforcedIn, listedClients } from "../../../diagnosis/connections/lists.js";
 import { formatIp, scopeOf } from "../../../model/network/address.js";
 import { hasAddress, type TransportPort } from "../../../model/network/allow-lists.js";
 import { transportPort } from "../../../model/network/list-ports.js";
@@ -16,7 +16,8 @@ import { runningTasks } from "../path/plan.js";
 import type { Visit } from "./plan.js";
 
 /** Returns a visit for each node, by their names; none for a port that the cluster has still to choose. */
-export function visitsOfAnyClient(snapshot: ClusterSnapshot, service: Service, wanted: PortConfig): readonly Visit[] {
+export function visitsOfAnyClient(snapshot: ClusterSnapshot, stored: Service, wanted: PortConfig): readonly Visit[] {
+  const service = enforcedIn(snapshot, stored);
   const isHostMode = wanted.publishMode === PublishMode.HOST;
   if (!isHostMode && wanted.publishedPort === 0) return [];
   const tasks = new Map(isHostMode ? runningTasks(snapshot, service).map((task) => [task.nodeId, task]) : []);

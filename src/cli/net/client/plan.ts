@@ -1,4 +1,5 @@
 /** Works out which port an outside client calls, and what to ask each node. The module is pure. */
+
 import { isIP } from "node:net";
 import type { Node, Service, Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import {
@@ -9,7 +10,7 @@ import {
   FollowClientRequest_Delivery as Delivery,
   type FollowClientRequest,
 } from "../../../api/generated/tswarm/v1/probe.js";
-import { callingAddresses } from "../../../diagnosis/connections/lists.js";
+import { callingAddresses, enforcedIn } from "../../../diagnosis/connections/lists.js";
 import { BOUND_ADDRESS_LABEL, isTswarmAgent, outerAddress } from "../../../model/labels/node-labels.js";
 import { canonicalIp, scopeOf } from "../../../model/network/address.js";
 import type { TransportPort } from "../../../model/network/allow-lists.js";
@@ -109,7 +110,7 @@ export function entrancesOf(snapshot: ClusterSnapshot, { host, port: asked }: Cl
     .sort((a, b) => byName(nodeName(a), nodeName(b)))
     .map((node) => {
       const own = all.find(({ task }) => task?.nodeId === node.id) ?? { ...all.at(-1)!, task: undefined };
-      return { ...own, node, address: arrivalAddress(node, address) };
+      return { ...own, service: enforcedIn(snapshot, own.service), node, address: arrivalAddress(node, address) };
     });
 }
 

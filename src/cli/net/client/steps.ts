@@ -1,4 +1,5 @@
 /** Judges the way of an outside client through one node, up to the first step that fails. The module is pure. */
+
 import { isIP } from "node:net";
 import { NodeStatus_State as NodeState } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import {
@@ -16,6 +17,7 @@ import { ignoresAllowLists, isDockerNode } from "../../../model/labels/node-labe
 import { scopeOf } from "../../../model/network/address.js";
 import { ALLOW_FROM_LABEL } from "../../../model/network/allow-lists.js";
 import { transportPort } from "../../../model/network/list-ports.js";
+import { hasDefaultAt, PRIVATE_CLIENTS } from "../../../model/network/private-ports.js";
 import { PUBLISH_LABEL, restrictionOf } from "../../../model/ports/publish-label.js";
 import { reportedAddresses } from "../../../model/ports/publish-nodes.js";
 import { runsWithTraffic } from "../../../model/readiness/readiness.js";
@@ -167,6 +169,8 @@ function listSteps(
     const found = say`${nodeName(node)} enforces the last allow list that it received, which may be out of date; in the current list, ${wanted}`;
     return [LIST.unknown("unread", found)];
   }
+  if (!refusal && hasDefaultAt(service, port))
+    return [LIST.ok(isAnyClient ? "restricted" : "allowed", say`a database's port admits only ${PRIVATE_CLIENTS}`)];
   if (isAnyClient && !refusal) return [LIST.ok("restricted", say`only for the clients in ${ALLOW_FROM_LABEL}`)];
   // A port may be published only for the programs of the nodes.
   if (isAnyClient && !refusal?.isMistake)

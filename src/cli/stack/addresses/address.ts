@@ -26,6 +26,8 @@ export interface Address {
   readonly checks?: readonly CheckResult[];
   /** Whether an access rule may answer in the application's place. */
   readonly isGuarded?: boolean;
+  /** Whether the port has the default of databases. */
+  readonly isPrivate?: boolean;
   readonly isH2c?: boolean;
   /** The name of the node that tries the port at an address of its own, where a router has the one that is shown. */
   readonly triedOn?: string | undefined;

@@ -1,4 +1,5 @@
 /** Says what was seen at the addresses of a stack. This module is pure. */
+
 import type { Node } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import {
   type AddressAnswer,
@@ -6,6 +7,7 @@ import {
 } from "../../../api/generated/tswarm/v1/address_check.js";
 import { timestampMs } from "../../../api/time.js";
 import { answerText, fails, passes } from "../../../model/ingress/check-results.js";
+import { PRIVATE_CLIENTS } from "../../../model/network/private-ports.js";
 import { shortList } from "../../../stacks/compose/warnings.js";
 import { unknownAddressNote } from "../../node/unknown-address.js";
 import type { Address, Sighting } from "./address.js";
@@ -25,7 +27,9 @@ export function addressLines(
   const found = addresses.flatMap((address) => {
     const finding =
       address.obstacle ?? (address.checks?.some(fails) ? undefined : judge(address, answers.get(address)));
-    return finding ? { ...address, ...finding } : [];
+    if (!finding) return [];
+    const details = [finding.detail, address.isPrivate && `as a database, it admits only ${PRIVATE_CLIENTS}`];
+    return { ...address, ...finding, detail: details.filter(Boolean).join("; ") };
   });
   const groups = Map.groupBy(found, ({ service, verb, detail }) => `${service} ${verb} ${detail}`);
   const lines = [...groups.values()].map((alike) => {

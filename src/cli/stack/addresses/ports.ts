@@ -1,4 +1,5 @@
 /** Lists the published ports of a service at the addresses that visitors use. This module is pure. */
+
 import { isIP } from "node:net";
 import type { Node, Service, Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../../api/generated/docker/swarmkit/v1/specs.js";
@@ -11,6 +12,7 @@ import {
 import { scopeOf } from "../../../model/network/address.js";
 import { ALLOW_FROM_LABEL, clientsOf, readAllowList } from "../../../model/network/allow-lists.js";
 import { enforcedClients, transportPort } from "../../../model/network/list-ports.js";
+import { asEnforced, hasDefaultAt } from "../../../model/network/private-ports.js";
 import { innerAddress, isOnHost, seemsInLan, visitorAddress } from "../../../model/network/visitor-address.js";
 import { bracketed } from "../../../model/ports/host-address.js";
 import { type PortRange, portRanges, publishedText } from "../../../model/ports/port-ranges.js";
@@ -29,6 +31,7 @@ const CLOSED: Sighting = {
 /** Every node has the ports of the routing mesh, so one node stands for all that have the address. */
 export function portAddresses(service: Service, running: readonly Task[], nodes: readonly Node[]): readonly Address[] {
   const { addressesOf } = restrictionOf(service.spec);
+  const enforced = asEnforced(service, running, nodes);
   const inMesh = service.endpoint?.ports.filter(({ publishMode }) => publishMode !== PublishMode.HOST) ?? [];
   return running.flatMap(({ nodeId, status }, at) => {
     const node = nodes.find(({ id }) => id === nodeId);
@@ -39,6 +42,8 @@ export function portAddresses(service: Service, running: readonly Task[], nodes:
       const found = addressesOf(range)?.map((address) => onOneAddress(service, range, address, node, others)) ?? [
         onAllAddresses(service, range, [node, ...others.filter(takesVisitors)].find(visitorAddress) ?? node),
       ];
+      if (!addressesOf(range) && hasDefaultAt(enforced, transportPort(range)))
+        return found.map((address): Address => ({ ...address, isPrivate: true }));
       // A list does not apply to the node's own connection, so a trial would get an answer.
       if (!admitsNobody(service, range)) return found;
       return found.map(({ service, text }): Address => ({ service, text, obstacle: CLOSED }));

@@ -19,6 +19,7 @@ import { addressesOf } from "../../../../model/network/node-addresses.js";
 import type { StoreEvent } from "../../../../store/change.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import { hostnameOf } from "../../../calls/names.js";
+import { changesNodeAddresses, servicesWithPrivatePorts } from "../../../private-ports.js";
 import type { TaskAmendment } from "../../../task-rules/task-amendment.js";
 import { ingressSettings, SETTINGS } from "../../ingress/settings.js";
 import { changedService, followers, wantedLists } from "./sources.js";
@@ -73,14 +74,15 @@ function stopped(task: Task): Task {
 }
 
 function concerned(event: StoreEvent, read: StoreReader): readonly Task[] {
-  const service = changedService(event);
+  const service = changedService(event, read);
   if (service) return followers(service, read);
   if (event.kind === "resource") return tasksWithEdge(read);
   if (event.kind !== "node") return [];
-  const { object, previous, action } = event;
-  const hasMoved = action === "remove" || addressesOf(object).join() !== (previous ? addressesOf(previous).join() : "");
+  const { object, previous } = event;
+  const hasMoved = changesNodeAddresses(event);
   return [
     ...(hasMoved ? tasksWithEdge(read) : []),
+    ...(hasMoved ? servicesWithPrivatePorts(read).flatMap((one) => followers(one, read)) : []),
     ...(enforcesSame(object, previous) ? [] : read.find("task", "node", object.id)),
   ];
 }

@@ -15,7 +15,9 @@ import {
   ALLOW_FROM_LABEL,
   ALLOW_TO_LABEL,
   allowListOf,
+  DEFAULT_CLIENTS_LABEL,
   NODE_ADDRESSES_LABEL,
+  PRIVATE_PORTS_LABEL,
   PROXY_PORTS_LABEL,
 } from "../../../../model/network/allow-lists.js";
 import { isAbout, transportPort } from "../../../../model/network/list-ports.js";
@@ -24,9 +26,11 @@ import { serviceName } from "../../../calls/names.js";
 import { CHOSEN } from "../../../control/hooks.js";
 import { serviceOpenings } from "../../../events/service-events.js";
 import type { Feature } from "../../../feature.js";
+import { PRIVATE_PORTS } from "../../../private-ports.js";
 import type { NeededPlugin } from "../../../scheduler/plugins.js";
 import { PRESENT_LISTS } from "./assignments.js";
 import { checkLists } from "./checks.js";
+import { DATABASE_PORTS, privatePortsOnReturn, privatePortUses, reviewDatabasePorts } from "./database-ports.js";
 import { ListKeeper } from "./list-keeper.js";
 import { reviewLists } from "./warnings.js";
 
@@ -44,8 +48,10 @@ const LABELS: readonly Label[] = [
     restrictsAccess: true,
     reserves: RESERVED,
   }),
-  { ...internalLabel(NODE_ADDRESSES_LABEL, "service"), ...SET_BY_MANAGERS },
-  { ...internalLabel(PROXY_PORTS_LABEL, "service"), ...SET_BY_MANAGERS },
+  ...[NODE_ADDRESSES_LABEL, PROXY_PORTS_LABEL, PRIVATE_PORTS_LABEL, DEFAULT_CLIENTS_LABEL].map((name) => ({
+    ...internalLabel(name, "service"),
+    ...SET_BY_MANAGERS,
+  })),
 ];
 
 export const ALLOW_LISTS: Feature = {
@@ -56,15 +62,19 @@ export const ALLOW_LISTS: Feature = {
       const settings = [label && `the label ${label}`, hasNameOrGateway(spec?.annotations) && NAMES_SETTING];
       return settings.map((what) => (what ? harmful("node", what, "Docker allows all addresses") : false));
     },
-    onReturn: ({ worker, servicesElsewhere }) =>
-      (worker ? servicesElsewhere.filter(guardsMeshPort) : []).map((service) => ({
+    byCluster: privatePortUses,
+    onReturn: (host) => [
+      ...privatePortsOnReturn(host),
+      ...(host.worker ? host.servicesElsewhere.filter(guardsMeshPort) : []).map((service) => ({
         subject: `service ${serviceName(service)}`,
         text: `under Docker, this node will not accept connections on the ports that ${ALLOW_FROM_LABEL} restricts`,
         isRefusal: false,
       })),
+    ],
   },
-  admission: [{ paths: CHOSEN, check: checkLists }],
-  reviewDryRun: reviewLists,
+  admission: [{ paths: CHOSEN, check: checkLists }, DATABASE_PORTS],
+  reviewDryRun: (run) => [...reviewLists(run), ...reviewDatabasePorts(run)],
+  removeService: (tx, { id }) => PRIVATE_PORTS.remove(tx, id),
   openings: (changes) => serviceOpenings(changes, listWarnings),
   plugin: neededFilter,
   amendment: PRESENT_LISTS,

@@ -71,7 +71,7 @@ function concerned(event: StoreEvent, read: StoreReader): readonly Task[] {
     // A new task may be made from an earlier version of its service.
     return !event.previous || allowLabelOf(event.object.serviceAnnotations) ? [event.object] : [];
   }
-  const service = changedService(event);
+  const service = changedService(event, read);
   return service ? followers(service, read) : [];
 }
 

@@ -1,0 +1,135 @@
+/** Begins the default that keeps a database's new port from strangers, and refuses the port where it would not hold. */
+import type { Service } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
+import type { ServiceSpec } from "../../../../api/generated/docker/swarmkit/v1/specs.js";
+import {
+  type PortConfig,
+  PortConfig_PublishMode as PublishMode,
+} from "../../../../api/generated/docker/swarmkit/v1/types.js";
+import { STACK_LABEL } from "../../../../model/labels/stack-labels.js";
+import { ALLOW_FROM_LABEL } from "../../../../model/network/allow-lists.js";
+import { portsText } from "../../../../model/network/listed-ports.js";
+import { nodeLocalDriver } from "../../../../model/network/node-local-networks.js";
+import {
+  newDatabasePorts,
+  PRIVATE_CLIENTS,
+  privateKeysIn,
+  privatePorts,
+} from "../../../../model/network/private-ports.js";
+import { portKey } from "../../../../model/ports/publish-label.js";
+import { serviceNetworks } from "../../../../model/service-spec.js";
+import { takeoverConfigName, takeoverIn } from "../../../../model/stacks/takeover-record.js";
+import { isSameEndpoint } from "../../../../model/task-meaning.js";
+import { failedPrecondition } from "../../../../rpc/status-error.js";
+import { nameKey, type StoreReader } from "../../../../store/tables.js";
+import { hostnameOf, serviceName } from "../../../calls/names.js";
+import type { AdmissionStep, DryRun, ServiceWrite } from "../../../control/hooks.js";
+import { mayBeginAccessDefault } from "../../../derived-defaults.js";
+import type { FeatureUse, ReturningHost } from "../../../docker-guards/feature-use.js";
+import { PRIVATE_PORTS, privateKeysOf, servicesWithPrivatePorts } from "../../../private-ports.js";
+import { addExtension } from "../../../resource-records.js";
+import { isNodeLost } from "../../../task-rules/task-life.js";
+import { lacksLists } from "./assignments.js";
+
+export const DATABASE_PORTS: AdmissionStep = {
+  paths: ["create", "update", "dry-run"],
+  verify: checkEnforced,
+  apply(service, write, tx, record) {
+    const ports = beginningPorts(write, tx);
+    if (ports.length === 0) return service;
+    const { id } = service;
+    addExtension(tx, PRIVATE_PORTS.kind);
+    PRIVATE_PORTS.put(tx, { serviceId: id, keys: [...new Set([...privateKeysOf(tx, id), ...ports.map(portKey)])] });
+    const name = serviceName(service);
+    const message = `service ${name}: ${admitsText(ports)}`;
+    record({ type: "service", id, action: "restrict", attributes: { name }, message, serviceId: id });
+    return service;
+  },
+};
+
+export function reviewDatabasePorts({ writes, read, isRollback }: DryRun): readonly string[] {
+  return (isRollback ? [] : writes).flatMap((write) => {
+    const ports = beginningPorts(write, read);
+    if (ports.length === 0) return [];
+    return `service ${write.spec.annotations?.name}: ${admitsText(ports)}, because the service is a database; to choose the clients yourself, list their addresses in the label ${ALLOW_FROM_LABEL}`;
+  });
+}
+
+/** Lists the reasons why no manager may be Docker's. */
+export function* privatePortUses(read: StoreReader): Iterable<string> {
+  for (const service of servicesWithPrivatePorts(read)) {
+    const ports = privatePorts(service.spec, privateKeysOf(read, service.id));
+    if (ports.length > 0)
+      yield `service ${serviceName(service)} keeps ${portsText(ports)} private: Docker allows all addresses`;
+  }
+}
+
+export function* privatePortsOnReturn({
+  worker,
+  services = [],
+  servicesElsewhere,
+  tasks = [],
+}: ReturningHost): ReturnType<NonNullable<FeatureUse["onReturn"]>> {
+  for (const service of services) {
+    const ports = privatePorts(service.spec, privateKeysIn(service, tasks));
+    const subject = `service ${serviceName(service)}`;
+    const inMesh = ports.filter(({ publishMode }) => publishMode === PublishMode.INGRESS);
+    if (ports.length > 0 && !(worker && servicesElsewhere.includes(service))) {
+      const text = `${admitsText(ports)}, and Docker allows all addresses; stop publishing ${ports.length === 1 ? "the port" : "the ports"} first`;
+      yield { subject, text, isRefusal: true };
+    } else if (inMesh.length > 0) {
+      const text = `under Docker, this node will not accept connections on ${portsText(inMesh)}, which only ${PRIVATE_CLIENTS} may call`;
+      yield { subject, text, isRefusal: false };
+    }
+  }
+}
+
+function admitsText(ports: readonly PortConfig[]): string {
+  return `${portsText(ports)} ${ports.length === 1 ? "admits" : "admit"} only ${PRIVATE_CLIENTS}`;
+}
+
+function beginningPorts(write: ServiceWrite, read: StoreReader): readonly PortConfig[] {
+  const { spec, stored } = write;
+  const ports = newDatabasePorts(spec, stored?.spec);
+  if (ports.length === 0 || isUndo(write) || !mayBeginAccessDefault(read)) return [];
+  return isTakenOver(spec, stored, read) ? [] : ports;
+}
+
+function isUndo({ spec, restoredSpec }: ServiceWrite): boolean {
+  return restoredSpec !== undefined && isSameEndpoint(restoredSpec.endpoint, spec.endpoint);
+}
+
+function isTakenOver(spec: ServiceSpec, stored: Service | undefined, read: StoreReader): boolean {
+  const stack = spec.annotations?.labels[STACK_LABEL];
+  if (stored || !stack) return false;
+  const record = takeoverIn(read.find("config", "name", nameKey(takeoverConfigName(stack)))[0]);
+  return record !== undefined && record !== "damaged" && !record.isDone;
+}
+
+/** @throws StatusError (FAILED_PRECONDITION) */
+function checkEnforced(write: ServiceWrite, read: StoreReader): void {
+  const { spec, stored, serviceId } = write;
+  const beginning = beginningPorts(write, read);
+  const ports = privatePorts(spec, [...privateKeysOf(read, serviceId), ...beginning.map(portKey)]);
+  if (ports.length === 0 || isUndo(write)) return;
+  const rule = `${portsText(ports)} of a database must admit only ${PRIVATE_CLIENTS}`;
+  const known = beginning.length > 0 ? [] : localNetworks(stored?.spec, read);
+  const network = localNetworks(spec, read).find((name) => !known.includes(name));
+  if (network !== undefined) {
+    throw failedPrecondition(
+      `${rule}, which cannot be enforced on network ${network}; use overlay networks only, or publish no port`,
+    );
+  }
+  const node = beginning.length > 0 && read.all("node").find((one) => lacksLists(one) && !isNodeLost(one));
+  if (node) {
+    throw failedPrecondition(
+      `${rule}, which node ${hostnameOf(node)} cannot enforce without nf_tables; publish the port on one address, as in 127.0.0.1:5432:5432`,
+    );
+  }
+}
+
+function localNetworks(spec: ServiceSpec | undefined, read: StoreReader): readonly string[] {
+  return serviceNetworks(spec).flatMap(({ target }) => {
+    const network = read.get("network", target);
+    return nodeLocalDriver(network) ? (network?.spec?.annotations?.name ?? target) : [];
+  });
+}
