@@ -17,6 +17,8 @@ export interface Stack {
   readonly options?: ProjectOptions;
   /** What cannot work in a cluster; one line each, with the edit that helps. They are refused together. */
   readonly obstacles?: readonly string[];
+  /** The record that a takeover from Compose stores before it creates the services. */
+  readonly takeover?: ConfigSpec;
   /** The fixed addresses that no setting relies on. A mounted file still may. */
   readonly fixedAddresses?: readonly FixedAddress[];
   readonly services: readonly StackService[];

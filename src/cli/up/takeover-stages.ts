@@ -12,6 +12,7 @@ import {
   withSubnets,
 } from "../../stacks/takeover/networks.js";
 import { lostHostnames, pinnedVolumes, strandedData, type TakeoverPlan } from "../../stacks/takeover/plan.js";
+import { recordSpec } from "../../stacks/takeover/record.js";
 import { findContainers } from "../../stacks/takeover/steps.js";
 import { confirmOnTerminal } from "../hosts/confirm.js";
 import type { Invocation } from "../invocation.js";
@@ -62,7 +63,7 @@ export async function checkTakeover(given: Stack, facts: ProjectFacts): Promise<
       `docker compose manages ${stack.name} on node ${plan.node}; add --take-over to replace its containers and keep their data; to deploy a separate copy, choose another --project-name`,
     );
   }
-  return { stack: { ...stack, obstacles } };
+  return { stack: { ...stack, obstacles, takeover: recordSpec(stack.name, plan.record) } };
 }
 
 /** The stage that names the pins which a takeover makes before it stops the containers, and asks for consent. */

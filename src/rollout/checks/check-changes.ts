@@ -1,6 +1,6 @@
 /** Has the leader validate everything that a deployment would write, before its first change. */
 
-import { Network, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { Config, Network, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { SecretSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { type CheckChangesRequest, PlannerService } from "../../api/generated/tswarm/v1/planner.js";
 import { secretNamed, secretVariablesOf } from "../../model/secrets/secret-variables.js";
@@ -110,7 +110,14 @@ function changesOf(plan: StackPlan, live: LiveObjects, ignoreOrder: boolean): Ch
         spec: present?.spec ? mergedSpec(present.spec, spec, naming, !wanted.hasReplicas) : spec,
       };
     });
-  return { networks, secrets, configs, services: [...stoppedOldServices(plan.handovers), ...services] };
+  // The leader treats what a takeover finds as not new.
+  const ofTakeover = plan.takeover ? [Config.fromPartial({ id: "new takeover record", spec: plan.takeover })] : [];
+  return {
+    networks,
+    secrets,
+    configs: [...configs, ...ofTakeover],
+    services: [...stoppedOldServices(plan.handovers), ...services],
+  };
 }
 
 /** Sorts the services as a rollout writes them: first all that wait for nothing. The order decides whether a port is free in time. */

@@ -28,6 +28,7 @@ import { namingOf, referencesOf, withIds } from "./references.js";
 import { changesBetween, type FieldChange, mergedSpec } from "./service-change.js";
 
 export interface StackPlan {
+  readonly takeover?: Stack["takeover"];
   readonly stack: string;
   /** The networks to create. */
   readonly networks: readonly NetworkSpec[];
@@ -111,6 +112,7 @@ export function planDeployment(stack: Stack, live: LiveObjects, specs: ReadonlyM
   });
   return {
     stack: stack.name,
+    ...(stack.takeover && { takeover: stack.takeover }),
     networks: networks.filter(({ present }) => !present).map(({ spec }) => spec),
     attachable: networks.flatMap((one) => (one.opens ? { kind: "network", id: one.id, name: nameOf(one) } : [])),
     drift: networks.flatMap(({ spec, present }) => (present ? networkDrift(present, spec) : [])),

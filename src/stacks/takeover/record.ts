@@ -25,6 +25,11 @@ export async function readRecord(connection: Connection, stack: string): Promise
   );
 }
 
+export function recordSpec(stack: string, record: TakeoverRecord, data: Buffer = Buffer.from(DATA)): ConfigSpec {
+  const annotations = { name: takeoverConfigName(stack), labels: { [TAKEOVER_LABEL]: JSON.stringify(record) } };
+  return ConfigSpec.fromPartial({ annotations, data });
+}
+
 /** @throws ClientError, also when another client has written the record since `before` */
 export async function writeRecord(
   connection: Connection,
@@ -32,8 +37,7 @@ export async function writeRecord(
   record: TakeoverRecord,
   before: StoredRecord | undefined,
 ): Promise<StoredRecord> {
-  const annotations = { name: takeoverConfigName(stack), labels: { [TAKEOVER_LABEL]: JSON.stringify(record) } };
-  const spec = ConfigSpec.fromPartial({ annotations, data: before?.config.spec?.data ?? Buffer.from(DATA) });
+  const spec = recordSpec(stack, record, before?.config.spec?.data);
   const { id: configId, meta } = before?.config ?? {};
   const { config } = await (configId
     ? connection.call(ControlService.updateConfig, { configId, configVersion: meta?.version, spec })
