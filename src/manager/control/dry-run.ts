@@ -94,8 +94,9 @@ export function checkChanges(
     ...context.features.all.flatMap((feature) => feature.reviewDryRun?.(run) ?? []),
     ...shortages.map(({ service, reason }) => `service ${service.spec?.annotations?.name}: ${reason}`),
   ];
+  const lines = context.features.all.flatMap((feature) => feature.noteDryRun?.(run) ?? []);
   // COMPAT(0.7.0): without namesOpenings, its tsctl would warn of the opened routes a second time.
-  return { refusals, routes: { warnings, namesOpenings: true } };
+  return { refusals, routes: { warnings, namesOpenings: true }, ...(lines.length > 0 && { notes: { lines } }) };
 }
 
 async function checkAndAdvise(request: CheckChangesRequest, context: ControlContext): Promise<CheckChangesResponse> {

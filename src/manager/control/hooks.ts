@@ -121,6 +121,8 @@ export interface ControlFeature<Leader = unknown> extends SpecRules {
   readonly admission?: readonly AdmissionStep<Leader>[];
   /** Returns the warnings about a deployment as a whole. */
   reviewDryRun?(run: DryRun): readonly string[];
+  /** Names the defaults that a deployment would begin. */
+  noteDryRun?(run: DryRun): readonly string[];
   /** Returns further warnings about a dry run that nothing refuses. It may ask nodes, and refuse for their answer. */
   adviseOn?(
     changes: readonly SpecChange[],

@@ -38,7 +38,7 @@ export async function routeWarnings(connection: Connection, change: ServiceChang
   )
     return [];
   const answer = await tryChange(connection, change);
-  return answer.refusals.length > 0 ? [] : warningsIn(answer, [change]);
+  return answer.refusals.length > 0 ? [] : [...warningsIn(answer, [change]), ...(answer.notes?.lines ?? [])];
 }
 
 /** Returns the leader's warnings. Where it may not be asked, the labels tell what they can. */

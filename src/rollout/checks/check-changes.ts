@@ -15,6 +15,7 @@ import { routeSecrets } from "../plan/payload-versions.js";
 import { changesAnything, type ServicePlan, type StackPlan, startRounds } from "../plan/plan.js";
 import { namingOf, referencesOf, withIds } from "../plan/references.js";
 import { mergedSpec, replacesTasks } from "../plan/service-change.js";
+import type { PlanWarning } from "./check-volumes.js";
 import { Refusal } from "./refusal.js";
 
 /** How many refusals a message has, so that a mistake in a block that all services share does not fill the screen. */
@@ -33,14 +34,19 @@ export async function checkChanges(
   live: LiveObjects,
   ignoreOrder = false,
   isPruned = false,
-): Promise<readonly string[]> {
+): Promise<readonly PlanWarning[]> {
   if (!changesAnything(plan) && !(isPruned && plan.orphans.length > 0)) return [];
   const serviceIds = isPruned ? orphanIds(plan) : [];
   const request = { ...changesOf(plan, live, ignoreOrder), removed: { serviceIds } };
   const answer = await tryChanges(connection, request);
   const { refusals } = answer;
   const changes = plan.services.map((one) => ({ current: one.live, spec: one.wanted.spec }));
-  if (refusals.length === 0) return warningsIn(answer, changes);
+  if (refusals.length === 0) {
+    return [
+      ...warningsIn(answer, changes).map((text) => ({ text, stalls: [] })),
+      ...(answer.notes?.lines ?? []).map((text) => ({ text, stalls: [], isGuess: true })),
+    ];
+  }
   const shown = refusals.slice(0, MAX_SHOWN).map(({ kind, name, reason }) => `${kind} ${name}: ${reason}`);
   const more = refusals.length > MAX_SHOWN ? [`and ${refusals.length - MAX_SHOWN} more`] : [];
   throw new Refusal([...shown, ...more]);

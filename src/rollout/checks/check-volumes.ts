@@ -26,7 +26,7 @@ export interface PlanWarning {
   /** The services whose new tasks would not start until somebody helps. */
   readonly stalls: readonly string[];
   readonly isAboutMissingVolume?: boolean;
-  /** Whether it may be wrong, so that --strict does not count it. */
+  /** Whether it may be wrong or is no fault, so that --strict does not count it. */
   readonly isGuess?: boolean;
   /** A volume that has had data and is gone, although nobody has removed it by name. */
   readonly goneVolume?: string | undefined;

@@ -19,5 +19,5 @@ export async function runPlanChecks(
   options: PlanCheckOptions,
 ): Promise<readonly PlanWarning[]> {
   const ofRoutes = await checkChanges(connection, plan, live, options.ignoreOrder, options.isPruned);
-  return [...(await checkVolumes(connection, plan, live, options)), ...ofRoutes.map((text) => ({ text, stalls: [] }))];
+  return [...(await checkVolumes(connection, plan, live, options)), ...ofRoutes];
 }

@@ -46,7 +46,7 @@ export const DATABASE_PORTS: AdmissionStep = {
   },
 };
 
-export function reviewDatabasePorts({ writes, read, isRollback }: DryRun): readonly string[] {
+export function noteDatabasePorts({ writes, read, isRollback }: DryRun): readonly string[] {
   return (isRollback ? [] : writes).flatMap((write) => {
     const ports = beginningPorts(write, read);
     if (ports.length === 0) return [];

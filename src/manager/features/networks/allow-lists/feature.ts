@@ -30,7 +30,7 @@ import { PRIVATE_PORTS } from "../../../private-ports.js";
 import type { NeededPlugin } from "../../../scheduler/plugins.js";
 import { PRESENT_LISTS } from "./assignments.js";
 import { checkLists } from "./checks.js";
-import { DATABASE_PORTS, privatePortsOnReturn, privatePortUses, reviewDatabasePorts } from "./database-ports.js";
+import { DATABASE_PORTS, noteDatabasePorts, privatePortsOnReturn, privatePortUses } from "./database-ports.js";
 import { ListKeeper } from "./list-keeper.js";
 import { reviewLists } from "./warnings.js";
 
@@ -73,7 +73,8 @@ export const ALLOW_LISTS: Feature = {
     ],
   },
   admission: [{ paths: CHOSEN, check: checkLists }, DATABASE_PORTS],
-  reviewDryRun: (run) => [...reviewLists(run), ...reviewDatabasePorts(run)],
+  reviewDryRun: reviewLists,
+  noteDryRun: noteDatabasePorts,
   removeService: (tx, { id }) => PRIVATE_PORTS.remove(tx, id),
   openings: (changes) => serviceOpenings(changes, listWarnings),
   plugin: neededFilter,
