@@ -178,9 +178,10 @@ async function checkDatabase(t: ExecutionContext, cluster: Cluster): Promise<voi
   t.notRegex(checked(PRIVATE), /is a database, so/);
   t.notRegex(cluster.outcome(["why", "pg"]).stdout, /every address/);
 
-  cluster.control(["service", "update", "--allow-from-add", `${STRANGER}:8090`, "pg"]);
+  cluster.control(["service", "update", "--detach", "--allow-from-add", `${STRANGER}:8090`, "pg"]);
   await cluster.until("the entry holds", () => answers(cluster, STRANGER, 8090).join() === "true,true,false");
   t.deepEqual(answers(cluster, PRIVATE, 8090), [false, false, true]);
+  cluster.control(["service", "rm", "pg"]);
 }
 
 async function check(t: ExecutionContext, cluster: Cluster): Promise<void> {
@@ -190,6 +191,7 @@ async function check(t: ExecutionContext, cluster: Cluster): Promise<void> {
   };
   const update = (...labels: readonly string[]) =>
     cluster.control(["service", "update", ...labels.flatMap((label) => ["--label-add", `tswarm.${label}`]), "web"]);
+  await checkDatabase(t, cluster);
   cluster.control(["network", "create", "shop"]);
   create("db", "--allow-to", "public", "--dns", cluster.host("router").address);
   create("web", "--publish", "8080:80", "--publish", "mode=host,published=8081,target=80");
@@ -233,7 +235,6 @@ async function check(t: ExecutionContext, cluster: Cluster): Promise<void> {
     running(cluster, "web").map(({ id }) => id),
     [first!.id],
   );
-  await checkDatabase(t, cluster);
 }
 
 kernelTest.serial("a service's lists hold on every node, and change while its task runs", { needs: NEEDS }, (t) =>

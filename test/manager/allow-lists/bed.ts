@@ -28,7 +28,7 @@ export function database(
 
 export function inContainer(labels: Record<string, string>, target?: string): PartialServiceSpec {
   const networks = target ? [{ target }] : [];
-  return { task: { runtime: { $case: "container", value: { image: "postgres", labels } }, networks } };
+  return { task: { runtime: { $case: "container", value: { image: "app", labels } }, networks } };
 }
 
 export function report(
