@@ -107,6 +107,7 @@ test("the services of a deployment share the addresses of its new network", asyn
   });
   t.deepEqual(await cluster.call(PlannerService.checkChanges, request), {
     refusals: [],
+    notes: undefined,
     routes: {
       namesOpenings: true,
       warnings: [
