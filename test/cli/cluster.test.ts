@@ -116,7 +116,7 @@ test("a service is created, scaled, changed and removed", async (t) => {
   );
   t.is((await running("web")).length, 2);
   const [listed] = await json("service", "ls");
-  t.like(listed, { running: 2, desired: 2, runs: "node other.js", update: "completed: update completed" });
+  t.like(listed, { running: 2, desired: 2, runs: "node (hidden)", update: "completed: update completed" });
   t.deepEqual(listed.ports, [{ published: 8081, target: 80, protocol: "tcp", mode: "ingress" }]);
 
   await done("service", "create", "--name", "agent", "--mode", "global", "--", "sleep", "infinity");

@@ -99,7 +99,7 @@ test("service ls counts tasks", async (t) => {
     "api",
     "replicated",
     "0/1",
-    "node server.js",
+    "node (hidden)",
     "*:8080->80/tcp",
   ]);
   t.deepEqual(words(lines[2]), [
@@ -107,7 +107,7 @@ test("service ls counts tasks", async (t) => {
     "web",
     "replicated",
     "3/3",
-    "node server.js",
+    "node (hidden)",
     "*:8080->80/tcp",
   ]);
   t.true((await output(t, "service", "ls", "--no-trunc")).includes(id("sweb")));

@@ -55,7 +55,7 @@ test("events and revisions tell who changed what, and never a variable's value",
   const json = await done("service", "history", "web", "--format", "json");
   t.like(JSON.parse(json)[1], { revision: 2, current: true, author: { name, kind: "user", node: "host1" } });
   const first = await done("service", "history", "web", "--revision", "1");
-  t.regex(first, /Settings:\n(?: .*\n)* {2}command: sleep 1\n {2}env PASSWORD: \(hidden\)\n/);
+  t.regex(first, /Settings:\n(?: .*\n)* {2}command: \(hidden\)\n {2}env PASSWORD: \(hidden\)\n/);
   const all = [
     await done(...PAST, "--format", "json"),
     await done("service", "history", "web", "--revision", "2", "--format", "json"),

@@ -1,9 +1,12 @@
 /** What a release has stored, and what its tsctl printed. test/data/released/README.md describes the archives. */
+
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ExecutionContext } from "ava";
 import { writeShiftedPrograms } from "../../scripts/fabric/shifted-clock.js";
+import { scriptWithoutArguments } from "../../src/model/secrets/hidden-arguments.js";
+import { viewerLabels } from "../../src/model/secrets/viewer-forms.js";
 import { temporaryDirectory } from "../temporary-directory.js";
 
 export type Row = Readonly<Record<string, unknown>>;
@@ -41,6 +44,13 @@ export class ReleasedArchive {
 
   /** Returns what the release printed. @param without keys to leave out, at any depth */
   recorded(name: string, without: readonly string[] = []): readonly Row[] {
-    return JSON.parse(this.text(`${name}.json`), (key, value) => (without.includes(key) ? undefined : value)) as Row[];
+    return JSON.parse(this.text(`${name}.json`), (key, value) => {
+      if (without.includes(key)) return undefined;
+      // Lists used to show the arguments of commands.
+      if (/^(service|volume)-ls$/.test(name) && key === "labels") return viewerLabels(value);
+      return value?.runtime === "process" && value.runs
+        ? { ...value, runs: scriptWithoutArguments(value.runs) }
+        : value;
+    }) as Row[];
   }
 }

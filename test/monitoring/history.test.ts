@@ -118,7 +118,7 @@ test("after changes, a drain, a killed leader and a crash loop, every manager te
     const told: readonly RegExp[] = [
       new RegExp(`secret create .*author=alice on ${follower}`),
       new RegExp(
-        `service update .*name=web.*author=bob on ${follower}, changes=command: sleep 1000001 → sleep 1000002; env PASSWORD: changed`,
+        `service update .*name=web.*author=bob on ${follower}, changes=command: changed; env PASSWORD: changed`,
       ),
       new RegExp(`node update .*name=${third}, availability.new=drain.*author=carol on ${follower}`),
       /task replace .*name=web\.\d.*reason=.*drain/,

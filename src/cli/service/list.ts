@@ -8,6 +8,7 @@ import { whyStepsAreSkipped } from "../../model/hooks/pre-start.js";
 import { openAddresses, pendingRestrictions } from "../../model/ports/open-addresses.js";
 import { type AddressesOf, restrictsPorts } from "../../model/ports/publish-label.js";
 import { isScheduled } from "../../model/schedules/labels.js";
+import { viewerLabels } from "../../model/secrets/viewer-forms.js";
 import { mayFinish } from "../../model/stacks/runs-once.js";
 import { countsAsRunning } from "../../model/updates/awaited-checks.js";
 import { containerOf, runtimeName } from "../../model/workload.js";
@@ -123,7 +124,7 @@ export async function printServices(
       ports: portsJson(service, open(service)),
       virtualIps: (service.endpoint?.virtualIps ?? []).map(({ networkId, addr }) => ({ networkId, address: addr })),
       update: updateState(service),
-      labels: service.spec?.annotations?.labels ?? {},
+      labels: viewerLabels(service.spec?.annotations?.labels ?? {}),
       portProblems: portProblems(service),
       ...(silentOf.has(service.id) && { silentTasks: silentOf.get(service.id)!.length }),
     }),

@@ -1,16 +1,16 @@
 import type { TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { withoutArguments } from "../../model/secrets/hidden-arguments.js";
 import { readWorkload } from "../../model/workload.js";
 import { imageCell, narrowImage } from "../render/image-cell.js";
 import { cutTo, visible } from "../render/table.js";
-import { quote } from "../values/shell-words.js";
 
 /** Fewer cells would rarely show more of a command than its interpreter. */
 const MIN_COMMAND_CELLS = 24;
 
-/** Describes in one line what a task runs: a command, or an image with its digest. */
+/** Describes in one line what a task runs: a program, or an image with its digest. */
 export function runtimeText(task: TaskSpec | undefined): string {
   const workload = readWorkload(task);
-  if (workload.kind === "process") return workload.spec.command.map(quote).join(" ");
+  if (workload.kind === "process") return withoutArguments(workload.spec.command).join(" ");
   return workload.kind === "container" ? workload.spec.image : workload.runtime;
 }
 

@@ -116,7 +116,7 @@ function changeText({ field, before, after }: FieldChange): string {
   if (field === `container label ${FILE_EDITS_LABEL}`) return "mounted files have changed on their node";
   if (before === undefined) return `${field}: ${after} is new`;
   if (after === undefined) return `${field}: ${before} is removed`;
-  return `${field}: ${before} → ${after}`;
+  return before === after ? `${field}: changed` : `${field}: ${before} → ${after}`;
 }
 
 /** Returns the plan as one object; its keys are documented. */

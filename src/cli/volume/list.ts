@@ -1,3 +1,4 @@
+import { viewerLabels } from "../../model/secrets/viewer-forms.js";
 import { ANONYMOUS_NAME } from "../../model/volumes/unpinned-data.js";
 import { pruneNeeds } from "../../model/volumes/volume-needs.js";
 import { statusOfCopy, volumeStatuses } from "../../operations/backups/wording.js";
@@ -63,9 +64,9 @@ const listVolumes: Action = async (invocation) => {
       Backup: backupText,
       Scope: () => "local",
       Mountpoint: ({ mountpoint }) => mountpoint,
-      Labels: ({ labels }) => joinLabels(labels),
+      Labels: ({ labels }) => joinLabels(viewerLabels(labels)),
     },
-    json: (volume) => knownVolumeJson(volume, backupOf(volume)),
+    json: (volume) => knownVolumeJson({ ...volume, labels: viewerLabels(volume.labels) }, backupOf(volume)),
   });
   printWarnings(invocation.terminal, [...problems, ...(asked?.warnings ?? [])]);
   const backupProblems = backupProblemLines([...new Set(rows.flatMap((volume) => backupOf(volume) ?? []))]);

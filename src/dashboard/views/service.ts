@@ -5,8 +5,9 @@ import type { FieldChange } from "../../api/generated/tswarm/v1/history.js";
 import { timestampMs } from "../../api/time.js";
 import { routesOf } from "../../diagnosis/ingress/routes.js";
 import { shownTaskName } from "../../diagnosis/wording.js";
-import { specChanges } from "../../model/history/spec-changes.js";
+import { specSettings } from "../../model/history/spec-changes.js";
 import { bareAddress } from "../../model/network/address.js";
+import { viewerSpec } from "../../model/secrets/viewer-forms.js";
 import { serviceNetworks } from "../../model/service-spec.js";
 import { containerOf, readWorkload } from "../../model/workload.js";
 import { byName, networkName } from "../../operations/objects.js";
@@ -120,7 +121,7 @@ export function slotRows(snapshot: ClusterSnapshot, service: Service, route: Rou
   });
 }
 
-/** Lists the fields that are set, in the words of tsctl's flags. Only an operator gets the values of environment variables. */
+/** Lists the fields that are set, in the words of tsctl's flags. Only an operator gets environment values and arguments. */
 export function settingsOf({ networks }: ClusterSnapshot, { spec }: Service, role: Role): readonly Setting[] {
   if (!spec) return [];
   const nameOf = (id: string) => networks.get(id)?.spec?.annotations?.name ?? id;
@@ -130,7 +131,7 @@ export function settingsOf({ networks }: ClusterSnapshot, { spec }: Service, rol
     const value = hidden ? values.get(field) : after;
     return { field, value: value && cut(value) };
   };
-  return specChanges(undefined, spec, nameOf).map(settingOf);
+  return specSettings(role === "operator" ? spec : viewerSpec(spec), nameOf).map(settingOf);
 }
 
 function tabPart(route: Route): Readonly<Record<string, Part>> {

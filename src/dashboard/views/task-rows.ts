@@ -11,6 +11,7 @@ import { answerText, fails } from "../../model/ingress/check-results.js";
 import { EVICTED_LABEL, errorOf } from "../../model/labels/task-label.js";
 import { bareAddress } from "../../model/network/address.js";
 import { isSuperseded, readinessOf } from "../../model/readiness/readiness.js";
+import { withoutArguments } from "../../model/secrets/hidden-arguments.js";
 import { withoutTaskName } from "../../model/status/task-failure.js";
 import { hasEnded, isWanted, stateOf } from "../../model/task-states.js";
 import { capital, formatEnum } from "../../model/text/format.js";
@@ -66,11 +67,11 @@ export function isRunning(snapshot: ClusterSnapshot, task: Task): boolean {
   return stateOf(task) === TaskState.RUNNING && !isOnLostNode(snapshot, task);
 }
 
-/** Describes what runs: an image without its digest, or a command. */
+/** Describes what runs: an image without its digest, or a program. */
 export function runsText(spec: Task["spec"]): string {
   const workload = readWorkload(spec);
   if (workload.kind === "other") return workload.runtime;
-  if (workload.kind === "process") return cut(workload.spec.command.join(" "), MAX_RUNS_LENGTH);
+  if (workload.kind === "process") return cut(withoutArguments(workload.spec.command).join(" "), MAX_RUNS_LENGTH);
   return shortReference(workload.spec.image).replace(/(:[^:/@]+)@.*$/, "$1");
 }
 

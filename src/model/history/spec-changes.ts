@@ -1,6 +1,6 @@
 /**
- * Lists the differences between two specifications of a service, in the words of tsctl's flags. Environment values, options of volumes and of log
- * drivers, and credentials never appear in the result. The module is pure.
+ * Lists the differences between two specifications of a service, in the words of tsctl's flags. Environment values, commands, options of volumes
+ * and of log drivers, and credentials never appear in them. The module is pure.
  */
 import {
   type ContainerSpec,
@@ -28,6 +28,7 @@ import {
 import type { FieldChange } from "../../api/generated/tswarm/v1/history.js";
 import { asWritten, recordsOf, recordText } from "../images/service-images.js";
 import { type PortRange, portRanges, publishedText, targetText } from "../ports/port-ranges.js";
+import { changeWithoutCommand } from "../secrets/hidden-arguments.js";
 import { serviceNetworks } from "../service-spec.js";
 import { DEFAULTS_LABEL, OVERRIDES_LABEL } from "../stacks/compose-meaning.js";
 import { NANO } from "../text/amount.js";
@@ -50,7 +51,12 @@ export function specChanges(
 ): FieldChange[] {
   if (before === after) return [];
   const changes = fieldsOf(after, networkName).since(before && fieldsOf(before, networkName));
-  return before ? [...digestChanges(before, after), ...changes] : changes;
+  return [...(before ? digestChanges(before, after) : []), ...changes.map(changeWithoutCommand)];
+}
+
+/** Lists all fields that are set. Unlike {@link specChanges}, it shows commands as the specification has them. */
+export function specSettings(spec: ServiceSpec, networkName: (id: string) => string): FieldChange[] {
+  return fieldsOf(spec, networkName).since();
 }
 
 /** Lists the tags that stay and now stand for another image. */

@@ -1,6 +1,6 @@
 /**
- * The forms of the cluster's objects for the dashboard's viewers and for limited certificates: without the values that may be passwords. Names stay, so
- * that one can see that there is a value. This module is pure.
+ * The forms of the cluster's objects for the dashboard's viewers, for limited certificates and for plans: without the values that may be passwords.
+ * Names stay, so that one can see that there is a value. This module is pure.
  */
 
 import type { Cluster, Config, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
@@ -14,12 +14,14 @@ import type { NodeVolume } from "../../api/generated/tswarm/v1/volumes.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { BACKUP_LABEL } from "../backups/labels.js";
 import { isHookLabel, readableHooks, writeHooks } from "../hooks/lifecycle-hooks.js";
-import { PRE_START_LABEL, PreStartError, readPreStart, writePreStart } from "../hooks/pre-start.js";
+import { PRE_START_LABEL, PreStartError, type PreStartStep, readPreStart, writePreStart } from "../hooks/pre-start.js";
 import { isSecretHeader } from "../ingress/http-settings.js";
+import { PRIMARY_CHECK_LABEL } from "../readiness/readiness-checks.js";
 import { withHiddenError } from "../status/task-report.js";
 import { readUpdate, withUpdate } from "../status/update-report.js";
 import { volumeKind } from "../volumes/volume-use.js";
 import { processRuntime, readWorkload } from "../workload.js";
+import { checkWithoutArguments, scriptWithoutArguments, withoutArguments } from "./hidden-arguments.js";
 import { errorWithoutValues, HIDDEN, stepValues, withoutValues } from "./hidden-values.js";
 
 type Values = Readonly<Record<string, string>>;
@@ -54,7 +56,7 @@ export function viewerTask(task: Task): Task {
   }));
 }
 
-function viewerSpec(spec: ServiceSpec): ServiceSpec {
+export function viewerSpec(spec: ServiceSpec): ServiceSpec {
   return { ...spec, annotations: viewerAnnotations(spec.annotations), task: spec.task && viewerTaskSpec(spec.task) };
 }
 
@@ -152,9 +154,12 @@ function viewerTaskSpec(spec: TaskSpec): TaskSpec {
 function viewerRuntime(spec: TaskSpec): TaskSpec["runtime"] {
   const workload = readWorkload(spec);
   if (workload.kind === "container") {
+    const { command, args, labels } = workload.spec;
+    // After an entrypoint, the first word is an argument too.
+    const shownArgs = command.length > 0 && args.length > 0 ? [HIDDEN] : withoutArguments(args);
     return {
       $case: "container",
-      value: { ...viewerSettings(workload.spec), labels: viewerHooks(workload.spec.labels) },
+      value: { ...viewerSettings(workload.spec), args: shownArgs, labels: viewerContainerLabels(labels) },
     };
   }
   if (workload.kind === "process") return processRuntime(viewerSettings(workload.spec));
@@ -163,9 +168,13 @@ function viewerRuntime(spec: TaskSpec): TaskSpec["runtime"] {
   return runtime?.$case === "generic" ? { ...runtime, value: { ...runtime.value, payload: undefined } } : runtime;
 }
 
-function viewerSettings<Spec extends Pick<ContainerSpec, "env" | "mounts">>(spec: Spec): Spec {
+function viewerSettings<Spec extends Pick<ContainerSpec, "command" | "env" | "healthcheck" | "mounts">>(
+  spec: Spec,
+): Spec {
   return {
     ...spec,
+    command: withoutArguments(spec.command),
+    healthcheck: spec.healthcheck && { ...spec.healthcheck, test: checkWithoutArguments(spec.healthcheck.test) },
     env: spec.env.map((text) => text.replace(/=.*/s, `=${HIDDEN}`)),
     mounts: spec.mounts.map(viewerMount),
   };
@@ -195,7 +204,7 @@ function viewerAnnotations(annotations: Annotations | undefined): Annotations | 
 }
 
 /** The label with the pre-start steps holds their environment, and the commands of a dump and request headers may hold a password. */
-function viewerLabels(labels: Values): Values {
+export function viewerLabels(labels: Values): Values {
   const steps = labels[PRE_START_LABEL];
   const shown = steps === undefined ? labels : { ...labels, [PRE_START_LABEL]: viewerSteps(steps) };
   const commands = [BACKUP_LABEL.dump, BACKUP_LABEL.load].filter((key) => key in labels);
@@ -203,22 +212,23 @@ function viewerLabels(labels: Values): Values {
   return { ...shown, ...Object.fromEntries([...commands, ...headers].map((key) => [key, HIDDEN])) };
 }
 
-/** The labels with a container's hooks hold their environment. */
-function viewerHooks(labels: Values): Values {
-  const shown = (text: string) =>
-    writeHooks(
-      readableHooks(text).map((hook) => ({ ...hook, environment: hook.environment && hidden(hook.environment) })),
-    );
-  return Object.fromEntries(
-    Object.entries(labels).map(([name, text]) => [name, isHookLabel(name) ? shown(text) : text]),
-  );
+function viewerContainerLabels(labels: Values): Values {
+  const shown = (name: string, text: string): string => {
+    if (isHookLabel(name)) return writeHooks(readableHooks(text).map(viewerCommand));
+    return name === PRIMARY_CHECK_LABEL ? scriptWithoutArguments(text) : text;
+  };
+  return Object.fromEntries(Object.entries(labels).map(([name, text]) => [name, shown(name, text)]));
+}
+
+/** @param step a pre-start step or a hook */
+function viewerCommand<Step extends Pick<PreStartStep, "command" | "environment">>(step: Step): Step {
+  const { command, environment } = step;
+  return { ...step, command: command && withoutArguments(command), environment: environment && hidden(environment) };
 }
 
 function viewerSteps(text: string): string {
   try {
-    return writePreStart(
-      readPreStart(text).map((step) => (step.environment ? { ...step, environment: hidden(step.environment) } : step)),
-    );
+    return writePreStart(readPreStart(text).map(viewerCommand));
   } catch (error) {
     if (error instanceof PreStartError) return "";
     throw error;

@@ -6,6 +6,8 @@ import { hasPorts } from "../../model/ingress/http-targets.js";
 import { shownField } from "../../model/network/list-text.js";
 import { NATIVE_IPV6_LABEL } from "../../model/ports/native-ipv6.js";
 import { PUBLISH_LABEL } from "../../model/ports/publish-label.js";
+import { HIDDEN } from "../../model/secrets/hidden-values.js";
+import { viewerSpec } from "../../model/secrets/viewer-forms.js";
 import { COMPOSE_LABELS, SERVICE_LABEL } from "../../model/stacks/compose-labels.js";
 import { hasComposeMeaning } from "../../model/stacks/compose-meaning.js";
 import { modeBeforeStop } from "../../model/stacks/handover-stop.js";
@@ -15,7 +17,7 @@ import { containerOf } from "../../model/workload.js";
 import { keepsPause, withPause } from "../../operations/jobs/pause-label.js";
 import { differingFields, fieldsOf, type ObjectNaming, PARTS, type SpecPart } from "./service-fields.js";
 
-/** One field that differs; undefined stands for a field that is missing. */
+/** One field that differs; undefined stands for a field that is missing. Both values may be the same, since they are hidden as from a viewer. */
 export interface FieldChange {
   readonly part: SpecPart;
   readonly field: string;
@@ -38,13 +40,16 @@ export function changesBetween(before: ServiceSpec, after: ServiceSpec, naming: 
   return PARTS.flatMap((part) => {
     const old = fieldsOf(part, before, naming);
     const wanted = fieldsOf(part, after, naming);
-    return differingFields(old, wanted)
-      .filter((field) => !late.includes(field))
-      .map((field) => {
-        const [was, is] = [old.get(field), wanted.get(field)];
-        const shown = { before: was && shownField(field, was, is), after: is && shownField(field, is, was) };
-        return { part, field, ...shown, ...mark(field) };
-      });
+    const differing = differingFields(old, wanted).filter((field) => !late.includes(field));
+    if (differing.length === 0) return [];
+    const shownOld = fieldsOf(part, viewerSpec(before), naming);
+    const shownWanted = fieldsOf(part, viewerSpec(after), naming);
+    return differing.map((field) => {
+      const was = old.has(field) ? (shownOld.get(field) ?? HIDDEN) : undefined;
+      const is = wanted.has(field) ? (shownWanted.get(field) ?? HIDDEN) : undefined;
+      const shown = { before: was && shownField(field, was, is), after: is && shownField(field, is, was) };
+      return { part, field, ...shown, ...mark(field) };
+    });
   });
 }
 

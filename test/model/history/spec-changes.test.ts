@@ -33,9 +33,9 @@ const CASES: readonly (readonly [string, ServiceSpec, ServiceSpec, readonly stri
     ["image: web:1 (digest sha256:aaaaaaaaaaaa) > web:1 (digest sha256:bbbbbbbbbbbb)"],
   ],
   ["no replicas", spec(), spec({}, { mode: { $case: "replicated", value: { replicas: 0 } } }), ["replicas: 2 > 0"]],
-  ["arguments", spec({ args: ["a", "b"] }), spec({ args: ["a b"] }), ['args: a b > "a b"']],
+  ["arguments", spec({ args: ["a", "b"] }), spec({ args: ["a b"] }), ["args"]],
   ["variables", spec({ env: ["A=1", "B=2"] }), spec({ env: ["A=3", "C="] }), ["env A", "env C", "env B"]],
-  ["a process", process(["A=1"], "sleep", "1"), process(["A=2"], "true"), ["command: sleep 1 > true", "env A"]],
+  ["a process", process(["A=1"], "sleep", "1"), process(["A=2"], "true"), ["command", "env A"]],
   ["a volume's options", volume("password=1"), volume("password=2"), ["mount /d volume-opt o"]],
   [
     "a log option",
@@ -52,9 +52,9 @@ const CASES: readonly (readonly [string, ServiceSpec, ServiceSpec, readonly stri
   ],
   [
     "the password of a URL",
-    spec({ args: ["redis://:swordfish@cache:6379", "http://a:80/b@c"] }),
-    spec({ args: ["postgres://shop:p@ss@db/shop"] }),
-    ["args: redis://:(hidden)@cache:6379 http://a:80/b@c > postgres://shop:(hidden)@db/shop"],
+    labelled({ url: "redis://:swordfish@cache:6379 http://a:80/b@c" }),
+    labelled({ url: "postgres://shop:p@ss@db/shop" }),
+    ["label url: redis://:(hidden)@cache:6379 http://a:80/b@c > postgres://shop:(hidden)@db/shop"],
   ],
   ["pre-start steps", spec(), labelled({ "tswarm.pre-start": '[{"environment":{"A":"1"}}]' }), ["pre-start"]],
   [

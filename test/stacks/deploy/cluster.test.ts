@@ -86,7 +86,7 @@ test("a stack is deployed, compared, updated, rolled back after a failure, and r
       [
         "create secret shop_key.2: the content of shop_key has changed",
         "update service shop_web: its tasks are replaced",
-        "  env LEVEL: info → debug",
+        "  env LEVEL: changed",
         "  secret key: shop_key → shop_key.2",
         "",
       ].join("\n"),

@@ -4,6 +4,7 @@
  */
 import type { HistoryEventsRequest, HistoryEventsResponse } from "../../../../api/generated/tswarm/v1/history.js";
 import { timestampMs, timestampOf } from "../../../../api/time.js";
+import { changeWithoutCommand } from "../../../../model/secrets/hidden-arguments.js";
 import type { ResponseStream } from "../../../../rpc/server-call.js";
 import type { Store } from "../../../../store/store.js";
 import { keptEvents, keptSince } from "./kept-events.js";
@@ -31,7 +32,8 @@ export function streamEvents(
     for (let at = 0; at < events.length || (at === 0 && isFirst); at += EVENTS_PER_MESSAGE) {
       const end = at + EVENTS_PER_MESSAGE;
       const caughtUp = !isFirst || end >= events.length;
-      stream.send({ events: events.slice(at, end), keptSince: at === 0 ? since : undefined, caughtUp });
+      const shown = events.slice(at, end).map((one) => ({ ...one, changes: one.changes.map(changeWithoutCommand) }));
+      stream.send({ events: shown, keptSince: at === 0 ? since : undefined, caughtUp });
     }
     isFirst = false;
   };

@@ -10,6 +10,7 @@ import type {
   RollBackResponse,
 } from "../../../../api/generated/tswarm/v1/history.js";
 import { asWritten } from "../../../../model/images/service-images.js";
+import { changeWithoutCommand } from "../../../../model/secrets/hidden-arguments.js";
 import { type ResponseStream, serverStream } from "../../../../rpc/server-call.js";
 import { notFound, unavailable } from "../../../../rpc/status-error.js";
 import { type ControlContext, control, findService } from "../../../control/context.js";
@@ -43,7 +44,13 @@ export class HistoryHandlers {
 /** Shows specifications as the Control API does: with the tags that the client wrote, and without credentials, which no revision has. */
 function listRevisions({ store }: ControlContext, { serviceId }: ListRevisionsRequest): ListRevisionsResponse {
   const kept = store.view((read) => revisionsOf(read, findService(read, serviceId)));
-  return { revisions: kept.map(({ revision }) => ({ ...revision, spec: revision.spec && asWritten(revision.spec) })) };
+  return {
+    revisions: kept.map(({ revision }) => ({
+      ...revision,
+      spec: revision.spec && asWritten(revision.spec),
+      changes: revision.changes.map(changeWithoutCommand),
+    })),
+  };
 }
 
 export async function rollBack(context: ControlContext, request: RollBackRequest): Promise<RollBackResponse> {
