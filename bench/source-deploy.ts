@@ -34,7 +34,7 @@ async function startedMs(host: string): Promise<number> {
 async function update() {
   bed.write({ change: randomBytes(1e6) });
   const before = await sentBytes();
-  const child = bed.start(`${DEPLOY} -s ${cluster.remoteAddress("host1")} --certificate me.pem`.split(" "));
+  const child = bed.start(`${DEPLOY} -s ${cluster.remoteAddress("host1")} --certificate ../me.pem`.split(" "));
   const lines: { readonly text: string; readonly atMs: number }[] = [];
   child.stderr!.on("data", (chunk) => {
     for (const text of String(chunk).trimEnd().split("\n")) lines.push({ text, atMs: Date.now() });
@@ -58,7 +58,7 @@ try {
     change: "",
   });
   await bed.succeed(DEPLOY);
-  await bed.succeed("tsctl cluster client-certificate me");
+  await bed.succeed("tsctl cluster client-certificate --output ../me.pem me");
   const updates: Awaited<ReturnType<typeof update>>[] = [];
   while (updates.length < UPDATES) updates.push(await update());
   const all = (key: keyof (typeof updates)[number]) => spread(updates.map((one) => one[key]));

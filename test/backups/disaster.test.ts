@@ -71,7 +71,7 @@ async function lose(t: ExecutionContext, reader: Reader, folders: Folders): Prom
   for (const { script } of [...first.get("Switch on HTTPS")!, ...first.get("Deploy")!]) await shell.run(script);
   await reader.untilHealthy();
 
-  await follow(t, "Create a target", ({ script }) => shell.run(script));
+  await follow(t, "Create a target", ({ script }) => shell.run(`HOME=${folders.reader}\n${script}`));
   copyFileSync(join(folders.reader, "recovery.key"), join(folders.keys, "recovery.key"));
   t.true(await reader.addCategory("host1", "first"));
   await follow(t, "Back up", ({ script }) => shell.run(script));

@@ -3,7 +3,8 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
-import { exposedKeyWarnings, isDockerIgnored } from "../../src/cli/exposed-key.js";
+import { DockerIgnore } from "../../src/cli/dockerignore.js";
+import { defaultKeyFile, exposedKeyWarnings } from "../../src/cli/exposed-key.js";
 import { temporaryDirectory } from "../temporary-directory.js";
 
 test("a key in a git tree or a build context is a warning until it is ignored", (t) => {
@@ -23,6 +24,24 @@ test("a key in a git tree or a build context is a warning until it is ignored", 
   t.deepEqual(places(), []);
 });
 
+test("a key's default place is in no repository, build context or project", (t) => {
+  for (const sign of ["", ".git", "Dockerfile", "compose.yaml"]) {
+    const [project, HOME] = [temporaryDirectory(t), temporaryDirectory(t)];
+    const env = { PATH: process.env.PATH, HOME };
+    const directory = join(project, "public");
+    mkdirSync(directory);
+    if (sign === "") {
+      t.is(defaultKeyFile("ci.pem", directory, env), join(directory, "ci.pem"));
+      continue;
+    }
+    writeFileSync(join(project, sign), "");
+    t.is(defaultKeyFile("ci.pem", directory, env), join(HOME, ".config/tswarm/certificates/ci.pem"), sign);
+    t.throws(() => defaultKeyFile("ci.pem", directory, { PATH: env.PATH }), { message: /with --output$/ });
+    execFileSync("git", ["init", "-q", HOME], { env });
+    t.throws(() => defaultKeyFile("ci.pem", directory, env), { message: /with --output$/ });
+  }
+});
+
 test("the patterns of .dockerignore mean what they mean to Docker", (t) => {
   for (const [path, text, isIgnored] of [
     ["ci.pem", "*.pem\r\n", true],
@@ -34,8 +53,12 @@ test("the patterns of .dockerignore mean what they mean to Docker", (t) => {
     ["ci.pem", "*\n!src", true],
     ["ci.pem", "*\n!ci.pem", false],
     ["ci.pem", "# ci.pem\nci\n[", false],
+    ["keys/ci.pem", "**.pem", true],
+    ["keys/ci.pem", "keys/**", true],
+    ["keys/ci.pem", "keys/**.pem", false],
+    ["keys/ci.pem", "\uFEFFkeys//../keys/./ci\\.pem", true],
     ["cixpem", "ci.pem", false],
   ] as const) {
-    t.is(isDockerIgnored(path, text), isIgnored, `${path} by ${text}`);
+    t.is(new DockerIgnore(text).ignores(path), isIgnored, `${path} by ${text}`);
   }
 });

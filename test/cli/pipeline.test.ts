@@ -118,11 +118,18 @@ test("a certificate that has made a change is a warning two weeks before it expi
   t.notRegex(await admin("why"), /client certificate/);
 });
 
-test("a certificate in a build context is a warning when it is written, and when it is built with", async (t) => {
+test("a certificate in a build context is a warning when it is written, and a build with it is refused", async (t) => {
   const { cluster, folder, tsctl, pipeline, deploy } = await start(t);
   writeFileSync(join(folder, "compose.yaml"), "services: { web: { build: . } }");
   const warning = /warning: \S+\.pem holds a key and is in the build context/;
   t.regex((await tsctl(`-s ${cluster.socket} cluster client-certificate -o ${folder}/new.pem new`)).stderr, warning);
   await cluster.join(1);
-  t.regex((await pipeline(`127.0.0.1:${cluster.manager.remotePort}`, `${deploy} --build`)).stderr, warning);
+  // tsctl asks Docker for its builder before it reads the context.
+  writeFileSync(join(folder, "docker"), "#!/bin/sh\n", { mode: 0o755 });
+  const { status, stderr } = await pipeline(`127.0.0.1:${cluster.manager.remotePort}`, `${deploy} --build`);
+  t.is(status, 1);
+  t.regex(
+    stderr,
+    /nothing was built: the build context of web contains the key of a client .* in ci13d\.pem.* new\.pem/,
+  );
 });

@@ -138,8 +138,13 @@ slowTest("a short name stands for the pushed image until that is removed", async
 });
 
 slowTest("a pipeline builds its stack, but its names do not stand for those of a registry", async (t) => {
-  await bed.succeed("tsctl cluster client-certificate --stack shop ci");
-  const asPipeline = `-s ${bed.cluster.remoteAddress("host1")} --certificate ci.pem`;
+  const { stdout } = await bed.succeed("tsctl cluster client-certificate --stack shop ci");
+  t.regex(stdout, /^\S+\/home\/\.config\/tswarm\/certificates\/ci\.pem contains a key/);
+  await bed.succeed(`cp ${stdout.split(" ")[0]} web/ci.pem`);
+  for (const command of [`${DEPLOY} --build`, "tsctl build -p other", "tsctl up -p other", "tsctl run -p other web"])
+    await fails(t, command, /nothing was built: the build context of \w+ contains the key of a client certificate/);
+  bed.write({ "web/.dockerignore": "*.pem" });
+  const asPipeline = `-s ${bed.cluster.remoteAddress("host1")} --certificate web/ci.pem`;
   await bed.succeed("tsctl service rm app");
   bed.write({ "web/version": "v3" });
   await bed.succeed(`${DEPLOY} --build ${asPipeline}`);

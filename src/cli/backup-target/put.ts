@@ -26,7 +26,7 @@ const createTarget: Action = async (invocation) => {
   }
   if (target.passwordSecret === "") {
     throw new UsageError(
-      '--password-secret is required; this flag names a secret with the password that encrypts the backups (the recovery key); create a password with "openssl rand -hex 32 > recovery.key", and keep a copy outside the cluster; to store the password for --password-secret backup-key, run "tsctl secret create backup-key recovery.key"',
+      '--password-secret is required; this flag names a secret with the password that encrypts the backups (the recovery key); create a password with "openssl rand -hex 32 > ~/recovery.key", and keep a copy outside the cluster; to store the password for --password-secret backup-key, run "tsctl secret create backup-key ~/recovery.key"',
     );
   }
   // For the leader, an empty schedule of a new target asks for the default.
@@ -150,8 +150,8 @@ export const TARGET_CREATE_COMMAND: CommandDefinition = {
 Each volume, and the cluster's state, gets a restic repository of its own below the location, with a password that is derived from the recovery key. Keep a copy of that key outside the cluster.
 
 Example:
-  openssl rand -hex 32 > recovery.key
-  tsctl secret create recovery-key recovery.key
+  openssl rand -hex 32 > ~/recovery.key
+  tsctl secret create recovery-key ~/recovery.key
   tsctl secret create s3-keys s3.env
   tsctl backup-target create offsite --repository s3:s3.example.com/shop \\
     --password-secret recovery-key --env-secret s3-keys`,

@@ -1,6 +1,6 @@
 /** Implements `tsctl cluster client-certificate`, which issues the certificates with which people on other hosts authenticate. */
-import { closeSync, openSync, rmSync, writeSync } from "node:fs";
-import { basename, resolve } from "node:path";
+import { closeSync, mkdirSync, openSync, rmSync, writeSync } from "node:fs";
+import { basename, dirname, resolve } from "node:path";
 import { ClientCertificatesService } from "../../api/generated/tswarm/v1/client.js";
 import { timestampMs, utcText } from "../../api/time.js";
 import {
@@ -14,7 +14,7 @@ import type { Connection } from "../../operations/connection.js";
 import { currentCluster, listNodes } from "../../operations/objects.js";
 import { makeCsr } from "../../security/pki/csr.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
-import { exposedKeyWarnings } from "../exposed-key.js";
+import { defaultKeyFile, exposedKeyWarnings } from "../exposed-key.js";
 import { CommandError, UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import type { Action, Invocation } from "../invocation.js";
@@ -57,7 +57,10 @@ export const CLUSTER_CLIENT_CERTIFICATE_COMMAND: CommandDefinition = {
       )
       .option("--stack <name>", "Allow only pushing images, and changing the images of this stack's services", repeated)
       .option("--expiry <duration>", "Validity period of the certificate (default: 90d)")
-      .option("-o, --output <file>", "Write the key and the certificate to this file (default: NAME.pem)")
+      .option(
+        "-o, --output <file>",
+        "Write the key and the certificate to this file (default: NAME.pem, outside of any project)",
+      )
       .option("--revoke", "Revoke the certificate");
   },
   helpText: `
@@ -71,12 +74,13 @@ Examples:
 async function issue(invocation: Invocation, name: string, flags: FlagReader) {
   const { terminal, settings } = invocation;
   const expiry = flags.value("--expiry", parseExpiry);
-  const file = resolve(flags.value("--output", nonEmpty) ?? `${name}.pem`);
+  const output = flags.value("--output", nonEmpty);
+  const file = output === undefined ? defaultKeyFile(`${name}.pem`, process.cwd(), terminal.env) : resolve(output);
   const isReadOnly = flags.has("--read-only");
   const limit = readLimit(flags);
   const connection = await invocation.connect();
   // The file is created first, so that no certificate is issued that cannot be saved.
-  const descriptor = open(file);
+  const descriptor = open(file, output === undefined);
   let expiresAt: string;
   try {
     const { csrPem, keyPem } = makeCsr({ commonName: name });
@@ -93,6 +97,10 @@ async function issue(invocation: Invocation, name: string, flags: FlagReader) {
     closeSync(descriptor);
   }
   printWarnings(terminal, exposedKeyWarnings(file, terminal.env));
+  if (output === undefined && dirname(file) !== process.cwd())
+    terminal.writeError(
+      `The file is in ${dirname(file)}, because the current folder is in a repository or a project.\n`,
+    );
   const address = await managerAddress(connection);
   if (limit) printWarnings(terminal, await limitWarnings(connection, limit));
   if (settings.format === "json")
@@ -112,8 +120,9 @@ export function parseExpiry(text: string, flag: string) {
   }
 }
 
-function open(file: string): number {
+function open(file: string, makesFolder: boolean): number {
   try {
+    if (makesFolder) mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
     return openSync(file, "wx", 0o600);
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;

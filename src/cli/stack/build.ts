@@ -8,17 +8,17 @@ import { attempt } from "../../async/attempt.js";
 import type { Connection } from "../../operations/connection.js";
 import { pushedName } from "../../operations/image/short-names.js";
 import type { Build, Stack } from "../../rollout/stack.js";
+import { shortList } from "../../stacks/compose/warnings.js";
 import { type PlannedBuild, planBuilds } from "../../stacks/deploy/build-plan.js";
 import { checkConflicts } from "../../stacks/deploy/preconditions.js";
-import { buildContextWarning } from "../exposed-key.js";
 import { CommandError, UsageError } from "../failure.js";
 import { DockerError, runDocker } from "../image/push/docker-command.js";
 import { OtherPlatformError } from "../image/push/other-platform.js";
 import { pushImage } from "../image/push-images.js";
 import type { Invocation } from "../invocation.js";
 import { printWarnings } from "../render/warnings.js";
-import type { Terminal } from "../terminal.js";
 import { BuildOutput } from "./build-output.js";
+import { buildFolders, clientKeysIn, dockerfilePath } from "./context-keys.js";
 import { type Builder, failedBuildAdvice, wrongPlatformAdvice } from "./cross-build.js";
 import { type LoadedStack, readLiveStack } from "./load.js";
 
@@ -26,7 +26,6 @@ export const STANDARD_ERROR = 2;
 
 /**
  * Nothing is pushed until every build has succeeded.
- * @param unwatched gets the warnings that --strict does not count
  * @returns the images by their full names
  * @throws ClientError
  */
@@ -34,7 +33,6 @@ export async function buildStack(
   invocation: Invocation,
   connection: Connection,
   loaded: LoadedStack,
-  unwatched: Terminal = invocation.terminal,
   earlier?: EarlierBuilds,
 ): Promise<ReadonlyMap<string, ClusterImage>> {
   const [{ nodes }, { stack, live }] = await Promise.all([
@@ -47,7 +45,7 @@ export async function buildStack(
   }
   // Conflicts are checked before the builds, which may take long.
   checkConflicts(stack, live);
-  return buildImages(invocation, connection, stack, { nodes, live: live.services, unwatched, earlier });
+  return buildImages(invocation, connection, stack, { nodes, live: live.services, earlier });
 }
 
 /** The images that a command has built, by the text of their builds. It reuses them when it plans again. */
@@ -57,7 +55,6 @@ export interface BuildOptions {
   readonly earlier?: EarlierBuilds | undefined;
   readonly nodes: readonly Node[];
   readonly live: readonly Service[];
-  readonly unwatched?: Terminal;
   /** Further arguments of each `docker build`. */
   readonly args?: readonly string[];
   /** The value of Compose's --progress. Without one, a build that finds all its steps in the cache prints nothing. */
@@ -69,7 +66,7 @@ export async function buildImages(
   invocation: Invocation,
   connection: Connection,
   stack: Stack,
-  { nodes, live, earlier, unwatched = invocation.terminal, args = [], progress }: BuildOptions,
+  { nodes, live, earlier, args = [], progress }: BuildOptions,
 ): Promise<ReadonlyMap<string, ClusterImage>> {
   const { terminal } = invocation;
   const { builds, warnings } = planBuilds(stack, nodes, live, readDockerfile);
@@ -77,11 +74,11 @@ export async function buildImages(
   if (earlier?.has(key)) return earlier.get(key)!;
   printWarnings(terminal, warnings);
   builds.forEach(checkContext);
-  printWarnings(unwatched, certificateWarnings(invocation, builds));
   await connection.call(ClusterImagesService.list, { names: namesOf(builds[0]!) });
   const help = await runDocker(["build", "--help"], { env: terminal.env });
   const hasBuildx = help.includes("--load");
   const builder = { hasBuildx, buildkit: terminal.env.DOCKER_BUILDKIT };
+  checkKeys(builds, hasBuildx || builder.buildkit === "1");
   const more = [...args];
   if (hasBuildx && progress && progress !== "auto" && progress !== "quiet")
     more.push(`--progress=${progress === "json" ? "rawjson" : progress}`);
@@ -113,16 +110,20 @@ export async function buildImages(
   return images;
 }
 
-/** A pipeline usually writes its certificate into its checkout, where `COPY . .` finds it. */
-function certificateWarnings({ settings, terminal }: Invocation, builds: readonly PlannedBuild[]): readonly string[] {
-  const file = settings.given.certificate ?? terminal.env.TSWARM_CERTIFICATE;
-  if (!file) return [];
-  const warnings = builds.flatMap(({ build }) => buildContextWarning(file, build.context, dockerfilePath(build)) ?? []);
-  return [...new Set(warnings)];
-}
-
-function dockerfilePath({ args }: Build): string | undefined {
-  return args.find((one) => one.startsWith("--file=/"))?.slice("--file=".length);
+/** Refuses before the first build, because `COPY . .` would put the key into an image and into Docker's cache. */
+function checkKeys(builds: readonly PlannedBuild[], hasBuildKit: boolean): void {
+  const checked = new Set<string>();
+  for (const { services, build } of builds) {
+    for (const one of buildFolders(build, hasBuildKit)) {
+      const id = JSON.stringify(one);
+      const keys = checked.has(id) ? [] : clientKeysIn(one);
+      checked.add(id);
+      if (keys.length === 0) continue;
+      throw new CommandError(
+        `nothing was built: the build context of ${services[0]} contains the key of a client certificate, in ${shortList(keys)}; whoever gets the image could use that key to access the cluster; move the key out of ${one.folder}, or add its file to ${one.ignoreFile}; if an earlier image has the key, revoke the certificate`,
+      );
+    }
+  }
 }
 
 /** Docker says what is wrong with a file that cannot be read. */

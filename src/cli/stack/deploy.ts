@@ -110,7 +110,7 @@ export async function deployLoaded(
   const beganMs = invocation.terminal.now();
   const raisesLevel = await checkLevel(connection);
   const built = builds
-    ? await (await import("./build.js")).buildStack(invocation, connection, stack, given.terminal, earlierBuilds)
+    ? await (await import("./build.js")).buildStack(invocation, connection, stack, earlierBuilds)
     : undefined;
   const display = new StackDisplay(invocation, flags.isSet("--quiet"), given.terminal);
   const [prunes, isImagesOnly] = [flags.isSet("--prune"), flags.isSet("--images-only")];

@@ -108,7 +108,7 @@ class OneOffRun {
   }
 
   readonly deploy = async (
-    { given, invocation, settings, source, earlierBuilds }: DeploymentCommand,
+    { invocation, settings, source, earlierBuilds }: DeploymentCommand,
     connection: Connection,
     loaded: LoadedStack,
     { builds, beforeChanges, basis, checkout, edits = [] }: DeploymentStages,
@@ -116,7 +116,7 @@ class OneOffRun {
     const { key, flags } = this;
     const stack = this.#withImages(loaded);
     const build = builds ? await import("../stack/build.js") : undefined;
-    const built = await build?.buildStack(invocation, connection, stack, given.terminal, earlierBuilds);
+    const built = await build?.buildStack(invocation, connection, stack, earlierBuilds);
     const display = new StackDisplay(invocation, flags.isSet("--quiet"));
     return withCurrentPlan(stack.name, display, async () => {
       await basis.check();

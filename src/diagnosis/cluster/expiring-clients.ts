@@ -8,7 +8,7 @@ import { CLUSTER, tsctl } from "../wording.js";
 export function expiringClientProblems({ expiringClients = [] }: ClusterSnapshot, nowMs: number): readonly Problem[] {
   return expiringClients.map(({ name, limit, expiresMs, usedMs }) => {
     const flags = limit?.names.map((one) => ` --${limit.kind} ${quote(one)}`).join("") ?? "";
-    // The name of the file is new, because the old one may still be there.
+    // The name of the file is new, because the old one may still be there. The home folder keeps the key out of a project.
     const file = quote(`${name}-${utcText(nowMs).slice(0, 10)}.pem`);
     return {
       kind: "client-certificate",
@@ -17,7 +17,7 @@ export function expiringClientProblems({ expiringClients = [] }: ClusterSnapshot
       subject: CLUSTER,
       summary: `the client certificate ${name} ${expiresMs > nowMs ? "expires" : "has expired"} at ${utcText(expiresMs)}`,
       cause: `client certificates are not renewed automatically; this certificate is still needed: someone used it at ${utcText(usedMs)} to change the cluster; revoke the certificate, issue a new certificate, and give the new one to its user`,
-      command: `${tsctl("cluster client-certificate --revoke", name)} && ${tsctl(`cluster client-certificate${flags} -o ${file}`, name)}`,
+      command: `${tsctl("cluster client-certificate --revoke", name)} && ${tsctl(`cluster client-certificate${flags} -o ~/${file}`, name)}`,
     };
   });
 }

@@ -1,14 +1,14 @@
 /** Known clients are those whose certificates are valid at this moment, according to this manager's store. */
 import type { Clock } from "../../async/clock.js";
 import { type ClientCertificate, clientCertificates } from "../../model/labels/client-labels.js";
+import { CLIENT_UNIT, isClientUnit, LIMITED_UNIT } from "../../rpc/client-units.js";
 import type { CertificateSubject } from "../../rpc/peer-certificate.js";
 import { permissionDenied, unavailable } from "../../rpc/status-error.js";
-import { CLIENT_UNIT, LIMITED_UNIT } from "../../security/pki/distinguished-name.js";
 import type { Store } from "../../store/store.js";
 
 /** Returns whether a certificate belongs to a person, not to a node. */
 export function isClient({ organizationalUnit }: CertificateSubject): boolean {
-  return [CLIENT_UNIT.full, CLIENT_UNIT.readOnly, LIMITED_UNIT].includes(organizationalUnit ?? "");
+  return isClientUnit(organizationalUnit);
 }
 
 function unitOf({ isReadOnly, limit }: ClientCertificate): string {

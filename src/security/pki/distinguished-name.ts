@@ -80,10 +80,7 @@ export const ORGANIZATIONAL_UNIT = {
  */
 export const INTERIM_UNIT = "swarm-manager-interim";
 
-/** The organizational units of people's certificates. They are not nodes; a manager lets them either read or also change the cluster. */
-export const CLIENT_UNIT = { full: "swarm-client", readOnly: "swarm-reader" } as const;
-/** The unit of a client certificate that may only deploy images. Docker does not know it, and so refuses such a certificate. */
-export const LIMITED_UNIT = "swarm-pipeline";
+export { CLIENT_UNIT, LIMITED_UNIT } from "../../rpc/client-units.js";
 
 /** The common name of a root, and a name of every manager's server. */
 export const CA_NAME = "swarm-ca";

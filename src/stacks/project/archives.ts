@@ -10,6 +10,7 @@ import { shownPath } from "../../model/text/file-names.js";
 import { containerOf } from "../../model/workload.js";
 import { STACK_LABEL } from "../../rollout/stack.js";
 import type { CheckoutEntry } from "./checkout.js";
+import { filesWithClientKeys } from "./client-keys.js";
 import { type ArchiveRole, archiveId, partName } from "./names.js";
 import type { OwnerPlanner } from "./owners.js";
 import { type FolderInput, measureEntries, trackedIn } from "./path-stores.js";
@@ -87,6 +88,7 @@ export class Archives {
         const value = { name: partTarget(id, key), uid: "0", gid: "0", mode: 0o400 };
         return { secretId: "", secretName: name, target: { $case: "file", value } };
       });
+      this.#refuseClientKeys(role, root, { id, references, files });
       return { id, references, files };
     } catch (error) {
       if (!(error instanceof ArchiveError)) throw error;
@@ -103,6 +105,17 @@ export class Archives {
   read(root: NamedPath, entries: () => Iterable<CheckoutEntry>): readonly ProjectFile[] | undefined {
     if (measureEntries(entries()) === "unfit") return undefined;
     return attempt(() => Array.from(entries(), (entry) => this.#read(entry, root)), ArchiveError);
+  }
+
+  /** A file that is mounted by its own name is meant for the tasks, and an archive that is deployed already gives them nothing new. */
+  #refuseClientKeys(role: ArchiveRole, root: NamedPath, { references, files = [] }: Archive): void {
+    const deployed = new Set(this.deployed(role, root)?.references.map(({ secretName }) => secretName));
+    if (references.every(({ secretName }) => deployed.has(secretName))) return;
+    for (const path of filesWithClientKeys(files).filter((one) => one !== "")) {
+      this.#obstacles.push(
+        `cannot send ${root.name}, because its file ${shownPath(path)} contains the key of a client certificate; move the file out of that folder; if the service needs the key, give it the file as a secret`,
+      );
+    }
   }
 
   /** Refuses before any file is read. @throws ArchiveError */
