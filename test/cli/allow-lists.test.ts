@@ -13,6 +13,7 @@ import { checkChange } from "../../src/operations/volumes/check-service.js";
 import { database, FROM, LONG, TO, WITHOUT_NFTABLES } from "../manager/allow-lists/bed.js";
 import { app, startShop } from "../manager/deployments/shop.js";
 import type { TestCluster } from "../manager/test-cluster.js";
+import { execute } from "./run.js";
 
 const CREATE = "service create --detach --no-resolve-image --image db:1 --name db";
 
@@ -144,13 +145,21 @@ test("a port that gets a list warns of the nodes that close it", async (t) => {
   t.deepEqual(await closed(stack), onBoth("8080/tcp"));
 });
 
-test("a port that is added beside a list of other ports warns", async (t) => {
-  const { cluster, run, deploy } = await startShop(t);
-  const opened = async (line: string) => (await run(line)).stderr.match(/port \S+(?= opens to all clients)/g) ?? [];
+test("a port that is added beside a list of other ports is refused", async (t) => {
+  const { cluster, deploy } = await startShop(t);
+  const opened = async (line: string) => {
+    const { status, stderr } = await execute(["-s", cluster.socket, ...line.trim().split(" ")]);
+    const ports = oneLine(stderr).match(/port \S+(?= would be open to all clients)/g) ?? [];
+    t.is(status, ports.length > 0 ? 1 : 0, stderr);
+    t.notRegex(stderr, /opens to all clients/);
+    return ports;
+  };
   t.deepEqual(await opened(`${CREATE} -p 5432:5432 -p 80:80 --allow-from 10.0.0.1:5432`), []);
   t.deepEqual(await opened("service update --detach db --publish-add 127.0.0.1:81:81"), []);
   t.deepEqual(await opened("service update --detach db --publish-add 5432:5432/udp"), []);
   t.deepEqual(await opened("service update --detach db --publish-add 9187:9187"), ["port 9187/tcp"]);
+  const everybody = "--allow-from-add 0.0.0.0/0:9187/tcp,[::/0]:9187/tcp";
+  t.deepEqual(await opened(`service update --detach db --publish-add 9187:9187 ${everybody}`), []);
   const services = (name: string, ...ports: readonly string[]) => ({
     [name]: app("db:1", { ports }, { [FROM]: `10.0.0.1:${ports[0]!.split(":")[0]}` }),
   });

@@ -1,5 +1,6 @@
 /** Tests that every kind of change that admits more clients to a route says so, with a real manager. */
 import test, { type ExecutionContext } from "ava";
+import { storeUnchecked } from "../manager/allow-lists/bed.js";
 import { TestCluster } from "../manager/test-cluster.js";
 import { execute, start } from "./run.js";
 
@@ -109,11 +110,6 @@ const CASES: Readonly<
     create("hooks", "path=/hooks"),
     /a\.test\/hooks becomes less protected/,
   ],
-  "a password by a policy while the port is published": [
-    [create("web", "", "--publish 8080:80 ")],
-    policy(`default ${PASSWORD}`),
-    /^service web: port 80 is also published/,
-  ],
 };
 
 for (const [name, [before, change, warning]] of Object.entries(CASES)) {
@@ -137,7 +133,12 @@ test("a warning names the removed stack that a password came from", async (t) =>
 });
 
 test("an opening is in the history, and a published port beside a protected route stays in why", async (t) => {
-  const { cluster, tsctl } = await startCluster(t, [create("web", PASSWORD, "--publish 8080:80 ")]);
+  const { cluster, tsctl } = await startCluster(t, [create("web", "", "--publish 8080:80 ")]);
+  const [web] = cluster.manager.store.view((read) => read.all("service"));
+  await storeUnchecked(cluster, web!.id, {
+    ...web!.spec!.annotations!.labels,
+    "tswarm.http.basic-auth": "secret:users",
+  });
   t.regex(
     (await tsctl("why web")).stdout,
     /a published port bypasses the access rules of a\.test.*--publish-rm 80 web/s,
@@ -149,4 +150,13 @@ test("an opening is in the history, and a published port beside a protected rout
   await t.notThrowsAsync(
     events.untilOutput(async () => {}, /route a\.test\/ becomes less protected: it no longer asks for a password/),
   );
+});
+
+test("why names an allow=none from before, until its advice is followed", async (t) => {
+  const { cluster, tsctl } = await startCluster(t, [create("web", "")]);
+  const [web] = cluster.manager.store.view((read) => read.all("service"));
+  await storeUnchecked(cluster, web!.id, { ...web!.spec!.annotations!.labels, "tswarm.http.allow": "none" });
+  t.regex((await tsctl("why web")).stdout, /allow=none admits every address.*allow=0\.0\.0\.0\/0,::\/0/s);
+  t.is((await tsctl(update("--label-add tswarm.http.allow=0.0.0.0/0,::/0"))).stderr, "");
+  t.notRegex((await tsctl("why web")).stdout, /admits every address/);
 });

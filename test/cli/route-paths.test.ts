@@ -100,16 +100,18 @@ test("a stack may have a redirect before its target, but no loop", async (t) => 
   t.like(await deploy("port=80 path=/app"), { status: 0 });
 });
 
-test("a new allow=none gets a warning that names deny, in a label and in a policy", async (t) => {
+test("a new allow=none is refused in a label and in a policy, and the offered list lifts an inherited one", async (t) => {
   const { tsctl, create } = await startCluster(t);
-  const created = await create("web", "port=80 routes.x.path=/x routes.x.allow=none");
-  t.is(created.status, 0);
+  const refused = await create("web", "port=80 routes.x.path=/x routes.x.allow=none");
+  t.is(refused.status, 1);
   t.regex(
-    oneLine(created.stderr),
-    /service web: tswarm\.http\.routes\.x\.allow=none .* admits every address; .*routes\.x\.deny=true/,
+    oneLine(refused.stderr),
+    /tswarm\.http\.routes\.x\.allow=none would admit every address; .*routes\.x\.allow=0\.0\.0\.0\/0,::\/0; .*routes\.x\.deny=true/,
   );
-  t.like(await tsctl("service update --detach --label-add tswarm.http.compress=true web"), { status: 0, stderr: "" });
   const policy = await tsctl("ingress policy set --detach office allow=none");
-  t.is(policy.status, 0);
-  t.regex(oneLine(policy.stderr), /allow=none .* to admit nobody, set deny=true/);
+  t.is(policy.status, 1);
+  t.regex(oneLine(policy.stderr), /allow=none would admit every address; .* admit nobody, set deny=true/);
+  await tsctl("ingress policy set --detach default allow=10.0.0.0/8");
+  t.like(await create("web", "port=80 allow=0.0.0.0/0,::/0"), { status: 0, stderr: "" });
+  t.is((await tsctl("service update --detach --publish-add 8080:80 web")).status, 0, "the route has no list");
 });

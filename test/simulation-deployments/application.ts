@@ -150,7 +150,8 @@ function service(role: Role, name: string, app: Application, client: Client, pla
     case "admin": {
       const hasPort = app.port !== "none";
       return withKeys(
-        { ports: hasPort ? [{ target: 80, published: place.port, mode: app.port }] : [] },
+        // The route's port could not be open to all beside a password.
+        { ports: hasPort ? [{ target: 81, published: place.port, mode: app.port }] : [] },
         {
           ...route,
           "tswarm.http.path": "/admin",

@@ -1,7 +1,6 @@
 /** Implements `tsctl ingress policy`. */
 import type { Command } from "commander";
 import { IngressService, type PolicyResponse, type PolicyStatus } from "../../api/generated/tswarm/v1/ingress.js";
-import { allowNoneWarning, NONE } from "../../model/ingress/http-settings.js";
 import { requireIngress } from "../../operations/ingress/status.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
 import { CommandError, UsageError } from "../failure.js";
@@ -24,7 +23,6 @@ export const POLICY_SET_COMMAND: CommandDefinition = {
     if (pairs.length + removed.length === 0)
       throw new UsageError("name a setting, such as allow=10.0.0.0/8 or compress=true");
     const request = { name, settings: readSettings(pairs), removed };
-    if (request.settings.allow === NONE) printWarnings(invocation.terminal, [allowNoneWarning("")]);
     return change(invocation, name, async () => (await invocation.connect()).call(IngressService.setPolicy, request));
   },
 };

@@ -1,7 +1,9 @@
 /** Finds routes that are closed, lack their login service, or can be bypassed through a published port. It is pure. */
 
 import { getOrAdd } from "../../async/get-or-add.js";
-import { bypassOf } from "../../model/ingress/route-bypass.js";
+import { allowNoneLabels } from "../../model/ingress/http-routes.js";
+import { EVERYBODY } from "../../model/ingress/http-settings.js";
+import { bypassesOf } from "../../model/ingress/route-bypass.js";
 import { lackingMiddlewares, type MiddlewareLookUp, middlewareLookUp } from "../../model/traefik/counterparts.js";
 import { nameList } from "../../operations/name-list.js";
 import { serviceName } from "../../operations/objects.js";
@@ -37,7 +39,7 @@ export function closedRoutes({ snapshot, service }: ServiceCase, own: readonly H
 export function bypassedRoutes({ service }: ServiceCase, own: readonly HttpRoute[]): RouteFault | undefined {
   const found = own.flatMap((route) => {
     const share = route.shares.find((one) => one.service === service);
-    const port = bypassOf(service.spec, share?.port, share?.rules);
+    const [port] = bypassesOf(service.spec, share?.port, share?.rules);
     return port ? { name: siteName(route), port } : [];
   });
   if (found.length === 0) return undefined;
@@ -47,6 +49,18 @@ export function bypassedRoutes({ service }: ServiceCase, own: readonly HttpRoute
     summary: `a published port bypasses the access rules of ${nameList(found.map(({ name }) => name))}`,
     cause: `port ${targetPort} of the service is also published on all addresses; requests to that port do not go through the HTTPS proxy, so the proxy cannot check their passwords and client addresses; remove the published port, or publish it only on a private address`,
     command: updateService(serviceName(service), "--publish-rm", String(targetPort)),
+  };
+}
+
+/** The leader refuses a new allow=none, but a service may have it from before. */
+export function misleadingList({ service }: ServiceCase): RouteFault | undefined {
+  const [label] = allowNoneLabels(service.spec);
+  if (label === undefined) return undefined;
+  return {
+    severity: "warning",
+    summary: `the label ${label}=none admits every address`,
+    cause: `the value none switches the list of clients off; to admit nobody, use the key deny; to go on admitting everybody, write ${EVERYBODY}`,
+    command: updateService(serviceName(service), "--label-add", `${label}=${EVERYBODY}`),
   };
 }
 

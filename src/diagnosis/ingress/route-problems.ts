@@ -22,7 +22,14 @@ import type { Problem } from "../problem.js";
 import { matchingNodes } from "../services/placement-causes.js";
 import type { ServiceDiagnosis } from "../services/service-problems.js";
 import { readable, serviceSubject, tsctl } from "../wording.js";
-import { bypassedRoutes, closedRoutes, lostMiddlewares, type RouteFault, withoutLogin } from "./access-problems.js";
+import {
+  bypassedRoutes,
+  closedRoutes,
+  lostMiddlewares,
+  misleadingList,
+  type RouteFault,
+  withoutLogin,
+} from "./access-problems.js";
 import { answersOf, mayBeStarting } from "./check-answers.js";
 import { doubtfulAnswers } from "./check-problems.js";
 import { COUNTED_MS, failingRequests } from "./failing-requests.js";
@@ -61,7 +68,11 @@ export function routeProblems(serviceCase: ServiceCase, diagnosis: ServiceDiagno
     };
   };
   const faults: Faults = routing
-    ? { ...(routes.state === "on" && whileOn()), middlewares: lostMiddlewares(serviceCase) }
+    ? {
+        ...(routes.state === "on" && whileOn()),
+        labels: misleadingList(serviceCase),
+        middlewares: lostMiddlewares(serviceCase),
+      }
     : { labels: unreadableLabels(serviceCase) };
   return problemsOf(serviceCase, faults);
 }

@@ -10,7 +10,6 @@ import { quoted, readingFault } from "../labels/label-faults.js";
 import { isJob } from "../service-spec.js";
 import { HTTP_LABEL_PREFIX, HTTP_LABELS, HTTP_NAME, NAMED_ROUTE_PREFIX } from "./http-labels.js";
 import {
-  allowNoneWarning,
   canonicalKey,
   combinationProblem,
   type HttpSettings,
@@ -317,12 +316,12 @@ function firstLabel(labels: Labels, isKey: (key: string) => boolean): string | u
   return httpRoutingOf(labels) && Object.keys(labels).filter(hasKey).sort()[0];
 }
 
-/** Returns a warning for each label that newly says allow=none. */
-export function allowNoneWarnings(labels: Labels = {}, before: Labels = {}): readonly string[] {
-  return (httpRoutingOf(labels)?.routes ?? []).flatMap(({ name }) => {
-    const label = routeLabel(name, "allow");
-    return labels[label] === NONE && before[label] !== NONE ? allowNoneWarning(routeLabel(name, "")) : [];
-  });
+/** Lists the labels that say allow=none. */
+export function allowNoneLabels(spec: ServiceSpec | undefined): readonly string[] {
+  const labels = serviceRouting(spec)?.routes.map(({ name }) => routeLabel(name, "allow")) ?? [];
+  return [...new Set([routeLabel("", "allow"), ...labels])].filter(
+    (label) => spec?.annotations?.labels[label] === NONE,
+  );
 }
 
 /** Lists the policies that a route names. */

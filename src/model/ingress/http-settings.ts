@@ -3,9 +3,12 @@ import { isIPv4 } from "node:net";
 import type { Cors, RateLimit, RequestHeader, ResponseHeader } from "../../api/generated/tswarm/v1/route_rules.js";
 import { quoted } from "../labels/label-faults.js";
 import { formatRange, rangeOf } from "../network/address.js";
+import { entryTexts } from "../text/split-words.js";
 
 /** Switches off what a route would inherit. */
 export const NONE = "none";
+/** Does that for the list of clients. */
+export const EVERYBODY = "0.0.0.0/0,::/0";
 export const HEADER_PREFIX = "header.";
 export const REQUEST_HEADER_PREFIX = "request-header.";
 export const SECRET_SOURCE = /^secret:([A-Za-z0-9][\w.-]{0,63})$/;
@@ -47,7 +50,7 @@ export interface SettingKey<Value = unknown> {
 
 export const SETTING_KEYS = {
   allow: {
-    description: "the client addresses that are admitted; the value none admits everybody",
+    description: `the client addresses that are admitted; ${EVERYBODY} admits everybody`,
     form: `up to ${MAX_ITEMS} addresses and prefixes such as 10.0.0.0/8, separated by commas`,
     restrictsAccess: true,
     read: (text) => readList(text, readRange),
@@ -186,18 +189,28 @@ export function settingOf<One extends Key>(
   key: One,
 ): ReturnType<(typeof SETTING_KEYS)[One]["read"]> | undefined {
   const text = settings[key] ?? NONE;
-  return text === NONE ? undefined : (SETTING_KEYS[key].read(text) as ReturnType<(typeof SETTING_KEYS)[One]["read"]>);
+  const isOff = key === "allow" ? isSwitchedOff(text) : text === NONE;
+  return isOff ? undefined : (SETTING_KEYS[key].read(text) as ReturnType<(typeof SETTING_KEYS)[One]["read"]>);
 }
 
 export function restrictsAccess(settings: HttpSettings): boolean {
   return Object.entries<SettingKey>(SETTING_KEYS).some(
-    ([key, { restrictsAccess }]) => restrictsAccess && ![NONE, "false"].includes(settings[key] ?? NONE),
+    ([key, { restrictsAccess }]) => restrictsAccess && !isSwitchedOff(settings[key] ?? NONE),
   );
 }
 
-/** "none" reads as "nobody". @param prefix what precedes the keys where they are written */
-export function allowNoneWarning(prefix: string): string {
-  return `${prefix}allow=none means that there is no restriction by client address, so it admits every address; to admit nobody, set ${prefix}deny=true`;
+/** "none" reads as "nobody", as it is meant in the list of a port. @param key "allow", as it is written in its place */
+export function allowNoneRefusal(key: string): string {
+  return (
+    `${key}=none would admit every address; to admit everybody, set ${key}=${EVERYBODY}; ` +
+    `to admit nobody, set ${key.replace(/allow$/, "deny")}=true`
+  );
+}
+
+/** Whether a value switches off what a route would inherit. A list of all addresses restricts nothing. */
+export function isSwitchedOff(text: string): boolean {
+  const entries = entryTexts(text);
+  return text === NONE || text === "false" || EVERYBODY.split(",").every((all) => entries.includes(all));
 }
 
 export function corsOf(settings: HttpSettings): Cors | undefined {

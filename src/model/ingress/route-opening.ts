@@ -2,7 +2,7 @@
 import { getOrAdd } from "../../async/get-or-add.js";
 import { entryTexts } from "../text/split-words.js";
 import { HTTP_LABEL_PREFIX, type HttpRoute, httpRoutingOf, policiesOf, routeLabel } from "./http-routes.js";
-import { NONE } from "./http-settings.js";
+import { isSwitchedOff, NONE } from "./http-settings.js";
 import { hostAndWildcard, routeOfRequest, sampleRequests } from "./route-paths.js";
 
 type Labels = Readonly<Record<string, string>>;
@@ -89,7 +89,7 @@ function isPlainMain(route: HttpRoute | undefined): boolean {
 
 /** Without its label a route has what it inherits. */
 function strictness(text: string | undefined): number {
-  return text === undefined ? 1 : text === NONE || text === "false" ? 0 : 2;
+  return text === undefined ? 1 : isSwitchedOff(text) ? 0 : 2;
 }
 
 /** Names what protects a route, or may: the contents of its policies are not known here. */

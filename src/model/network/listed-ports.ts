@@ -32,6 +32,12 @@ export function newlyListedPorts(before: Spec, after: PublishingSpec): readonly 
   return listed(after).filter((port) => !known.has(portKey(port)));
 }
 
+/** Whether a port has neither a list of clients nor an address of its own. "0.0.0.0/0" stands for all addresses. */
+export function isOpenToAll(spec: Spec, port: PortNumbers): boolean {
+  const addresses = restrictionOf(spec).addressesOf(port);
+  return !isListed(spec, port) && (addresses?.some((address) => address.endsWith("/0")) ?? true);
+}
+
 /** Returns "port 80/tcp" or "ports 80/tcp, 8000-8010/udp". A number that the cluster chooses is "::TARGET". */
 export function portsText(ports: readonly PortNumbers[]): string {
   const names = [

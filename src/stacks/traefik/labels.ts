@@ -1,7 +1,7 @@
 /** Writes the routes of one service as labels. */
 import { getOrAdd } from "../../async/get-or-add.js";
 import { routeLabel } from "../../model/ingress/http-routes.js";
-import { HEADER_PREFIX, isHeaderKey, isSettingKey, NONE } from "../../model/ingress/http-settings.js";
+import { EVERYBODY, HEADER_PREFIX, isHeaderKey, isSettingKey, NONE } from "../../model/ingress/http-settings.js";
 import { policyName } from "../../model/traefik/middlewares.js";
 import type { Draft } from "./drafts.js";
 import type { KeptVariables } from "./kept-variables.js";
@@ -100,7 +100,7 @@ function ownKeys(route: Draft, main: Draft | undefined): ReadonlyMap<string, str
       route.remarks.push(
         "unlike in Traefik, its route also sends the response headers that are set for the service's main route",
       );
-    else if (isSettingKey(key) || key in DEFAULTS) own.set(key, DEFAULTS[key] ?? NONE);
+    else if (isSettingKey(key) || key in DEFAULTS) own.set(key, key === "allow" ? EVERYBODY : (DEFAULTS[key] ?? NONE));
   }
   return policies.length > 0 ? own.set("policy", policies.join(",")) : own;
 }

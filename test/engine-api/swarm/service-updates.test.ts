@@ -216,7 +216,8 @@ test("a client drops a list of addresses only with tswarm.may-drop", async (t) =
   wider.EndpointSpec.Ports.push({ PublishedPort: 9187, TargetPort: 9187 });
   const query = { version: String((await read("db")).Version.Index) };
   const added = await user.ask("POST /services/db/update", { query, body: wider });
-  t.regex((added.body as { Warnings: readonly string[] }).Warnings.join(), /^port 9187\/tcp opens to all clients/);
+  t.is(added.status, 400);
+  t.regex(String(added.body), /the new port 9187\/tcp would be open to all clients/);
 });
 
 test("settings without effect are accepted as in Docker, with warnings", async (t) => {

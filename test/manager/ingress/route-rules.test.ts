@@ -1,6 +1,6 @@
 /** Tests how labels, policies and secrets become the rules of routes, and that whatever is missing closes a route. */
 import test from "ava";
-import { Node, Secret, Service } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { Node, Secret, type Service } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeRole } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { checkUnderDocker } from "../../../src/manager/docker-guards/feature-use.js";
 import { INGRESS } from "../../../src/manager/features/ingress/feature.js";
@@ -155,17 +155,11 @@ test("a canary without the access rules gets those of the service whose route it
   ]);
 });
 
-test("a login page behind its own login, and a published port beside a protected route, get warnings", async (t) => {
-  const shop = routed("shop");
-  const published = Service.fromPartial({
-    ...shop,
-    spec: { ...shop.spec, endpoint: { ports: [{ targetPort: 8000 }] } },
-  });
-  const { store, policy } = await world([published, routed("login")]);
+test("a login page behind its own login gets a warning", async (t) => {
+  const { store, policy } = await world([routed("shop"), routed("login")]);
   await policy("default", { "forward-auth": LOGIN });
-  const [login, bypass] = store.view((read) => routeWarnings(read, ["shop", "login"]));
+  const [login] = store.view((read) => routeWarnings(read, ["shop", "login"]));
   t.regex(login!, /^service login: its login page needs a login itself/);
-  t.regex(bypass!, /^service shop: port 8000 is also published/);
 });
 
 test("a login service that asks for its own check gets no warning, and the advice names that way too", async (t) => {

@@ -4,7 +4,7 @@ import { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NetworkSpec, ServiceSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { PortConfig_PublishMode as PublishMode } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { RouteRules } from "../../../src/api/generated/tswarm/v1/route_rules.js";
-import { bypassOf } from "../../../src/model/ingress/route-bypass.js";
+import { bypassesOf } from "../../../src/model/ingress/route-bypass.js";
 import { taskClients } from "../../../src/model/network/allow-list-labels.js";
 import { wideningWarnings } from "../../../src/model/network/list-widening.js";
 import { listWarnings } from "../../../src/model/network/listed-ports.js";
@@ -178,7 +178,7 @@ for (const [ofTask, previous, present, clients] of [
 
 test("a port with a list of clients is no way past the rules of a route", (t) => {
   const rules = RouteRules.fromPartial({ allowed: ["10.0.0.0/8"] });
-  const bypass = (text: string) => bypassOf(spec(text), 80, rules)?.publishedPort;
+  const bypass = (text: string) => bypassesOf(spec(text), 80, rules)[0]?.publishedPort;
   t.deepEqual([bypass("from=none:81 81:80"), bypass("from=none:81 81:80 82:80")], [undefined, 82]);
 });
 

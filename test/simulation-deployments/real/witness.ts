@@ -22,6 +22,7 @@ migration-*) pause 1; end exited 0 ;;
 *-broken) end exited 1 ;;
 esac
 httpd -h /www
+httpd -p 81 -h /www
 touch /ready
 case $VERSION in
 *-crashing) until [ -e /checked ]; do pause 0.1; done; pause 0.2; end exited 1 ;;

@@ -22,6 +22,9 @@ export function passwordText(password: number): string {
   return passwordLine(`p${password}`);
 }
 
+/** It is not the port of the route, so that each of the two can be open while the other is restricted. */
+const TARGET = 81;
+
 export function volumeOf(name: Name, { data }: Settings): string {
   return data === "folder" ? directoryVolumeName(`/srv/${name}`) : `${name}_data`;
 }
@@ -40,7 +43,7 @@ export function stackDeployment(name: Name, settings: Settings, directory: strin
   const web = {
     image: IMAGES.other,
     environment: { VERSION: `v${version}` },
-    ports: port === "none" ? [] : [{ target: 80, published: portOf(name), mode: port }],
+    ports: port === "none" ? [] : [{ target: TARGET, published: portOf(name), mode: port }],
     deploy: { replicas, labels: accessLabels(name, settings, "users"), ...(name === "wiki" && ROLLS_BACK) },
   };
   const db = {
@@ -67,7 +70,7 @@ export function serviceDeployment(settings: Settings, present: ServiceSpec | und
   const labels = { ...accessLabels("solo", settings, `p${password}`), ...dataLabels(settings) };
   const each = (flag: string, values: readonly string[]): string[] => values.flatMap((value) => [flag, value]);
   const pairs = Object.entries(labels).map(([key, value]) => `${key}=${value}`);
-  const ports = port === "none" ? [] : [`published=${portOf("solo")},target=80,mode=${port}`];
+  const ports = port === "none" ? [] : [`published=${portOf("solo")},target=${TARGET},mode=${port}`];
   if (!present) {
     const source = data === "folder" ? "type=bind,source=/srv/solo" : "source=solo_data";
     return [
@@ -83,7 +86,7 @@ export function serviceDeployment(settings: Settings, present: ServiceSpec | und
     ...["service", "update", ...PATIENCE, "--replicas", "1", "--env-add", `VERSION=v${version}`],
     ...each("--label-rm", dropped),
     ...each("--label-add", pairs),
-    ...(present.endpoint?.ports.length ? ["--publish-rm", "80"] : []),
+    ...(present.endpoint?.ports.length ? ["--publish-rm", String(TARGET)] : []),
     ...each("--publish-add", ports),
     "solo",
   ];

@@ -6,15 +6,14 @@ import { type DockerLimit, HTTP_ROUTES, harmful } from "../../../model/docker/do
 import { hostlessCheck } from "../../../model/ingress/hostless-checks.js";
 import { HTTP_LABELS } from "../../../model/ingress/http-labels.js";
 import {
-  allowNoneWarnings,
   conditionLabel,
   fallbackLabel,
   hasHostlessCheck,
   needsRouteRules,
   serviceRouting,
 } from "../../../model/ingress/http-routes.js";
-import { hostnameOf, serviceName } from "../../calls/names.js";
-import { CHOSEN, type DryRun, WITH_ROLLBACK } from "../../control/hooks.js";
+import { hostnameOf } from "../../calls/names.js";
+import { CHOSEN, WITH_ROLLBACK, WRITTEN } from "../../control/hooks.js";
 import type { Feature } from "../../feature.js";
 import { checkDnsSecretRemoval, checkNoDnsSecret } from "./certificates/dns-settings.js";
 import { CERTIFICATE_KINDS } from "./certificates/records.js";
@@ -24,6 +23,7 @@ import { ingressEvent, openingEvents, policyEvent } from "./ingress-events.js";
 import { addIngress } from "./ingress-series.js";
 import { LeaderIngress } from "./leader-ingress.js";
 import { releaseLeftRoutes } from "./left-routes.js";
+import { refuseAllowNone, refuseBypass } from "./open-ways.js";
 import { openedRoutes } from "./opened-routes.js";
 import { checkNewPasswords, passwordUsers } from "./password-secrets.js";
 import { POLICIES } from "./policy-records.js";
@@ -52,6 +52,7 @@ export const INGRESS: Feature<LeaderIngress> = {
   },
   admission: [
     { paths: CHOSEN, verify: checkRoutes },
+    { paths: WRITTEN, check: refuseAllowNone, verify: refuseBypass },
     {
       paths: WITH_ROLLBACK,
       verify: checkProxyPorts,
@@ -62,7 +63,7 @@ export const INGRESS: Feature<LeaderIngress> = {
     },
     { paths: WITH_ROLLBACK, verify: ({ spec }, read) => checkNoDnsSecret(read, spec) },
   ],
-  reviewDryRun: (run) => [...reviewRoutes(run), ...closedRouteWarnings(run)],
+  reviewDryRun: reviewRoutes,
   openings: (changes, tx) => openingEvents(openedRoutes(changes, tx)),
   removeService(tx, { id, spec }) {
     forgetClaims(tx, id);
@@ -114,12 +115,4 @@ function routeLimits(spec: ServiceSpec | undefined): readonly DockerLimit[] {
     ...[conditionLabel(labels), fallbackLabel(labels)].flatMap((label) => (label ? `the label ${label}` : [])),
   ];
   return settings.map((what) => harmful("node", what, HTTP_ROUTES.effect));
-}
-
-function closedRouteWarnings({ writes }: DryRun): readonly string[] {
-  return writes.flatMap(({ spec, stored }) =>
-    allowNoneWarnings(spec.annotations?.labels, stored?.spec?.annotations?.labels).map(
-      (text) => `service ${serviceName({ spec })}: ${text}`,
-    ),
-  );
 }

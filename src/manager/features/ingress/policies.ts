@@ -3,6 +3,7 @@ import type { PolicyStatus, SetPolicyRequest } from "../../../api/generated/tswa
 import { DEFAULT_POLICY, HTTP_NAME } from "../../../model/ingress/http-labels.js";
 import { policiesOf } from "../../../model/ingress/http-routes.js";
 import {
+  allowNoneRefusal,
   canonicalKey,
   HEADER_PREFIX,
   isSettingKey,
@@ -19,6 +20,7 @@ import type { StoreReader } from "../../../store/tables.js";
 import { serviceName } from "../../calls/names.js";
 import { checkManagers } from "../../docker-guards/docker-managers.js";
 import { addExtension, type RecordWriter } from "../../resource-records.js";
+import { withoutNewBypass } from "./open-ways.js";
 import { POLICIES } from "./policy-records.js";
 import { routedServices } from "./route-claims.js";
 import { resolveRoutes, settingsProblem } from "./route-rules.js";
@@ -51,6 +53,7 @@ export function setPolicy(
     if (!isSettingKey(key))
       throw refuse(`unknown key ${quoted(key)}; ${meant ? `did you mean ${meant}?` : `use ${KEYS.join(", ")}`}`);
     const isNewList = (key === "allow" || key === "listen") && text !== before?.settings[key];
+    if (isNewList && key === "allow" && text === NONE) throw refuse(allowNoneRefusal(key));
     const problem = (isNewList && netmaskMistake(text)) || settingProblem(key, text);
     if (problem) throw refuse(`${key.slice(0, 80)}: ${problem}`);
     settings.set(canonicalKey(key), text);
@@ -94,17 +97,19 @@ export function policyStatuses(read: StoreReader): readonly PolicyStatus[] {
   });
 }
 
-/** Makes a change, and refuses it if it closes a route. One mistake in a policy would otherwise take many sites down. */
+/** Makes a change, and refuses it if it closes a route, or if a published port would bypass it. One mistake in a policy would otherwise take many sites down. */
 function keepingRoutesOpen(tx: RecordWriter, name: string, change: () => void): void {
   const closed = () =>
     routedServices(tx).flatMap(({ service, routing }) =>
       resolveRoutes(tx, service, routing).map(({ rules }) => ({ service, cause: rules?.closedBecause })),
     );
   const before = closed();
-  change();
-  const newly = closed().find(({ cause }, at) => cause && !before[at]!.cause);
-  if (newly)
-    throw failedPrecondition(
-      `cannot change policy ${name}, because the HTTPS proxy would stop serving a route of service ${serviceName(newly.service)}; ${newly.cause}`,
-    );
+  withoutNewBypass(tx, name, () => {
+    change();
+    const newly = closed().find(({ cause }, at) => cause && !before[at]!.cause);
+    if (newly)
+      throw failedPrecondition(
+        `cannot change policy ${name}, because the HTTPS proxy would stop serving a route of service ${serviceName(newly.service)}; ${newly.cause}`,
+      );
+  });
 }

@@ -1,8 +1,6 @@
 /** Says what a write does to routes that its author may not expect. The module is pure. */
 import { isDeepStrictEqual } from "node:util";
-import type { ProxyRoute } from "../../../api/generated/tswarm/v1/ingress.js";
 import { hasHostlessCheck, serviceRouting, usesAcme } from "../../../model/ingress/http-routes.js";
-import { bypassOf } from "../../../model/ingress/route-bypass.js";
 import { stackOf } from "../../../model/labels/stack-labels.js";
 import { lackingMiddlewares, middlewareLookUp } from "../../../model/traefik/counterparts.js";
 import type { StoreReader } from "../../../store/tables.js";
@@ -28,7 +26,7 @@ export function routeWarnings(read: StoreReader, serviceIds: readonly string[]):
   if (routed.size === 0) return [];
   // A write takes effect only when its service is no longer held. Clients report a hold that stays.
   const table = routeTable(read, undefined, routed);
-  const found = [...lostMiddlewares(read, [...routed]), ...table.unmet, ...bypasses(read, table.routes)];
+  const found = [...lostMiddlewares(read, [...routed]), ...table.unmet];
   const unmet = found.filter(({ serviceId }) => routed.has(serviceId));
   const needsEmail = [...routed].some((id) => usesAcme(read.get("service", id)?.spec));
   const off = needsEmail ? INGRESS_OFF : INGRESS_OFF.replace(" --email ADDRESS", "");
@@ -63,14 +61,11 @@ function removalNote({ from, serviceId }: Opening, before: StoreReader, after: S
   );
 }
 
-/** Changes a policy. @returns the routes that this opens, and the published ports that lead past the rules that it adds */
+/** Changes a policy. @returns the routes that this opens */
 export function policyWarnings(tx: StoreReader, change: () => void): readonly string[] {
   const { routes } = routeTable(tx);
-  const known = new Set(bypasses(tx, routes).map(({ serviceId }) => serviceId));
   change();
-  const after = routeTable(tx).routes;
-  const added = bypasses(tx, after).filter(({ serviceId }) => !known.has(serviceId));
-  return linesOf(tx, [...openings(routes, after), ...added]);
+  return linesOf(tx, openings(routes, routeTable(tx).routes));
 }
 
 /** Finds the services that would lose a password, or another middleware, in a move from Traefik. */
@@ -85,17 +80,6 @@ function lostMiddlewares(read: StoreReader, serviceIds: readonly string[]): read
       ? { serviceId, text: `${text}; to print the equivalent tswarm labels, run "tsctl ingress convert"` }
       : [];
   });
-}
-
-/** Finds the services that publish the port of a protected route too. */
-function bypasses(read: StoreReader, routes: readonly ProxyRoute[]): readonly UnmetClaim[] {
-  const found = new Map<string, UnmetClaim>();
-  for (const { serviceId, target, rules } of routes.flatMap(({ shares }) => shares)) {
-    if (!bypassOf(read.get("service", serviceId)?.spec, target?.port, rules)) continue;
-    const text = `port ${target!.port} is also published, so clients can bypass the HTTPS proxy, and with it the access rules of the service's route; remove the published port`;
-    found.set(serviceId, { serviceId, text });
-  }
-  return [...found.values()];
 }
 
 function linesOf(read: StoreReader, found: readonly UnmetClaim[]): readonly string[] {

@@ -10,20 +10,24 @@ import {
   allowListOf,
   scopeText,
 } from "../../../../model/network/allow-lists.js";
-import { idleNones, unpublishedScopes } from "../../../../model/network/list-ports.js";
+import { idleNones, scopeTexts, transportPort, unpublishedScopes } from "../../../../model/network/list-ports.js";
+import { isOpenToAll, portsText } from "../../../../model/network/listed-ports.js";
 import { nodeLocalDriver } from "../../../../model/network/node-local-networks.js";
+import { portKey } from "../../../../model/ports/publish-label.js";
 import { serviceNetworks } from "../../../../model/service-spec.js";
 import { ownerName } from "../../../../model/sidecars.js";
 import { failedPrecondition, invalidArgument } from "../../../../rpc/status-error.js";
 import { nameKey, type StoreReader } from "../../../../store/tables.js";
 import { hostnameOf } from "../../../calls/names.js";
 import type { ServiceWrite } from "../../../control/hooks.js";
+import { isOwnChoice } from "../../../control/own-choice.js";
 import { isNodeLost, isOnNode, isWanted } from "../../../task-rules/task-life.js";
 import { lacksLists } from "./assignments.js";
 import { followers } from "./sources.js";
 
 /** @throws StatusError */
-export function checkLists({ spec, stored }: ServiceWrite, read: StoreReader): void {
+export function checkLists(write: ServiceWrite, read: StoreReader): void {
+  const { spec, stored } = write;
   if (listBytes(spec) > Math.max(MAX_LIST_BYTES, listBytes(stored?.spec))) {
     throw invalidArgument(
       `the labels ${ALLOW_LABELS.join(" and ")} may have ${MAX_LIST_BYTES / 1024} KiB together: use wider prefixes`,
@@ -35,6 +39,22 @@ export function checkLists({ spec, stored }: ServiceWrite, read: StoreReader): v
     for (const problem of problemsOf(label, spec, read)) if (!known.includes(problem)) throw invalidArgument(problem);
   }
   if (stored) checkNodes(spec, stored, read);
+  if (stored && isOwnChoice(write, read)) checkAddedPorts(spec, stored);
+}
+
+/** The ports of a new service pass, because whoever writes them writes the list at the same time. @throws StatusError */
+function checkAddedPorts(spec: ServiceSpec, stored: Service): void {
+  if (spec.annotations?.labels[ALLOW_FROM_LABEL] === undefined) return;
+  const known = new Set(stored.spec?.endpoint?.ports.map(portKey));
+  const added = spec.endpoint?.ports.filter((port) => !known.has(portKey(port)) && isOpenToAll(spec, port)) ?? [];
+  if (added.length === 0) return;
+  const [scope] = scopeTexts(added.filter(({ publishedPort }) => publishedPort > 0).map(transportPort));
+  const remedy = scope
+    ? `to admit some clients, add ADDRESS:${scope} to that label; to admit everybody, add 0.0.0.0/0:${scope},[::/0]:${scope}`
+    : "choose the number of the published port and add an entry for that number, or add an entry without a port";
+  throw invalidArgument(
+    `the new ${portsText(added)} would be open to all clients, because label ${ALLOW_FROM_LABEL} names only other ports; ${remedy}`,
+  );
 }
 
 /** A task whose node cannot enforce the new list would be evicted, and might find no other node. @throws StatusError */
