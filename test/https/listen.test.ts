@@ -54,7 +54,7 @@ async function ask(from: string, address: string, url = `https://${WIKI}/`): Pro
 
 test.serial("clients, the node and its tasks are served at the listed addresses, and at no other", async (t) => {
   const [first = "", second = ""] = bed().nodes.map((node) => bed().cluster.host(node).address);
-  for (const url of [`https://${WIKI}/`, `https://${SHOP}/admin/users`]) {
+  for (const url of [`https://${WIKI}/`, `https://${SHOP}/admin/users`, `https://${SHOP}/admin.json`]) {
     for (const [from, address, expected] of [
       [CLIENT, VPN.node, "served"],
       [CLIENT, "[fd88::1]", "served"],

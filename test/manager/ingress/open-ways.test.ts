@@ -6,6 +6,8 @@ import { ConfigSpec, type ServiceSpec } from "../../../src/api/generated/docker/
 import { IngressService } from "../../../src/api/generated/tswarm/v1/ingress.js";
 import { CheckChangesRequest, PlannerService } from "../../../src/api/generated/tswarm/v1/planner.js";
 import { ServiceImagesService, ServiceWrite } from "../../../src/api/generated/tswarm/v1/service_images.js";
+import { routeTable } from "../../../src/manager/features/ingress/route-table.js";
+import { withSuffixGuards } from "../../../src/manager/features/ingress/suffix-guards.js";
 import { nodeConstraint } from "../../../src/model/constraint.js";
 import { STACK_LABEL } from "../../../src/model/labels/stack-labels.js";
 import { MEANING_LABEL } from "../../../src/model/stacks/compose-meaning.js";
@@ -108,4 +110,29 @@ test("a takeover keeps the port that it finds", async (t) => {
   const record = { annotations: { name: takeoverConfigName("shop"), labels }, data: Buffer.from("-") };
   await cluster.call(ControlService.createConfig, { spec: ConfigSpec.fromPartial(record) });
   await cluster.createService(taken);
+});
+
+test("the rules of a path cover its suffixes from the change on that protects the path", async (t) => {
+  const cluster = await TestCluster.start(t, 0);
+  const covered = () =>
+    cluster.manager.store
+      .view((read) => withSuffixGuards(read, routeTable(read).routes))
+      .flatMap(({ path }) => (path.endsWith(".*") ? path : []));
+  const named = (name: string, key: string, value: string) => ({
+    [`tswarm.http.routes.${name}.path`]: `/${name}`,
+    [`tswarm.http.routes.${name}.${key}`]: value,
+  });
+  const setPolicy = (settings: Record<string, string>) =>
+    cluster.call(IngressService.setPolicy, { name: "staff", settings, removed: [] });
+  await setPolicy({ compress: "true" });
+  const { id } = await cluster.createService(site({}, []));
+  const earlier = { ...named("earlier", "deny", "true"), ...named("staff", "policy", "staff") };
+  await storeUnchecked(cluster, id, site(earlier).annotations!.labels);
+  await cluster.updateService(id, () => site({ ...earlier, version: "2" }, []));
+  t.deepEqual(covered(), []);
+  await cluster.updateService(id, () => site({ ...earlier, ...named("admin", "deny", "true") }, []));
+  t.deepEqual(covered(), ["/admin.*"]);
+  await setPolicy({ allow: "192.0.2.0/24" });
+  await cluster.createService(site({ ...LIST, "tswarm.http.path": "/tools" }, [], "tools"));
+  t.deepEqual(covered(), ["/admin.*", "/staff.*", "/tools.*"]);
 });

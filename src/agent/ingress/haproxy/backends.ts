@@ -130,7 +130,7 @@ function backendsOf(share: RouteShare, path: string, tasks: TaskChoice, context:
   }
   const scope = digest(`${serviceId}/${route ?? ""}`);
   const access = { ...context, scope, loginBackend: login?.own?.name };
-  const { lines, refusal } = backendRules(rules, path, access);
+  const { lines, refusal } = backendRules(rules, rules.prefix ?? path, access);
   if (refusal !== undefined) return refusal;
   const others = [...(login ? [login] : []), ...fallbackBackends(share, path, access)];
   if (route === undefined && !machine && lines.length === 0) return [{ serviceId, tasks }, ...others];

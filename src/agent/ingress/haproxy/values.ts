@@ -32,7 +32,11 @@ export function isHost(host: string): boolean {
 }
 
 export function isRouteAddress({ host, path }: ProxyRoute): boolean {
-  return isHost(host) && PATH.test(matchOf(path) === "segments" ? path : barePath(path).replace(/(?<=[^/])\/$/, ""));
+  return isHost(host) && isPath(path);
+}
+
+function isPath(path: string): boolean {
+  return PATH.test(matchOf(path) === "segments" ? path : barePath(path).replace(/(?<=[^/])\/$/, ""));
 }
 
 export function isRoute(route: ProxyRoute): boolean {
@@ -52,6 +56,7 @@ export function invalidPart({ target, rules }: RouteShare): string | undefined {
     return "login service";
   if (redirect && !(LOCATION.test(redirect.location) && [301, 302, 303, 307, 308].includes(redirect.status)))
     return "redirect";
+  if (rules.prefix !== undefined && !isPath(rules.prefix)) return "prefix";
   if (upstream && !isUpstream(upstream)) return "upstream";
   if (rules.fallback && !(ID.test(rules.fallback.serviceId) && isBetween(rules.fallback.port, 1, 65_535)))
     return "fallback";

@@ -33,6 +33,7 @@ import { checkHttpLabels, checkNetworkRemoval, checkRoutes, reviewRoutes } from 
 import { forgetClaims, queueClaims, replacesForRoutes } from "./route-claims.js";
 import { refuseReplacedSecret } from "./route-secrets.js";
 import { ingressSettings, SETTINGS, withoutGuard } from "./settings.js";
+import { forgetSuffixGuards, guardWrittenSuffixes } from "./suffix-guards.js";
 
 const ENABLED = `its HTTPS proxy is enabled, and Docker's managers renew no certificates; first run "tsctl ingress disable"`;
 const IS_PROXY = `it runs the HTTPS proxy, and Docker's nodes serve no routes; exclude the node with "tsctl ingress enable --constraint"`;
@@ -56,8 +57,9 @@ export const INGRESS: Feature<LeaderIngress> = {
     {
       paths: WITH_ROLLBACK,
       verify: checkProxyPorts,
-      apply(service, { stored }, tx) {
-        queueClaims(tx, service, stored);
+      apply(service, write, tx) {
+        queueClaims(tx, service, write.stored);
+        guardWrittenSuffixes(tx, write);
         return service;
       },
     },
@@ -67,6 +69,7 @@ export const INGRESS: Feature<LeaderIngress> = {
   openings: (changes, tx) => openingEvents(openedRoutes(changes, tx)),
   removeService(tx, { id, spec }) {
     forgetClaims(tx, id);
+    forgetSuffixGuards(tx, id);
     if (serviceRouting(spec)) releaseLeftRoutes(tx, id);
   },
   checkNetworkRemoval,

@@ -26,6 +26,7 @@ import { nameOf, routeStatuses } from "./route-status.js";
 import { policyWarnings } from "./route-warnings.js";
 import { ingressSettings, SETTINGS, storeSettings } from "./settings.js";
 import { checkAgainstCluster, checkedSettings, checkNetmasks, unnamedSettings } from "./settings-checks.js";
+import { guardingSuffixes } from "./suffix-guards.js";
 
 export interface LeaderIngressOptions extends Dependencies<"store" | "nodeId" | "causeOf" | "log"> {
   /** The clock of this host, which decides the validity of certificates. */
@@ -69,7 +70,7 @@ export class LeaderIngress {
     const changePolicy = async (change: (tx: RecordWriter) => void, cause: Cause | undefined) => {
       let warnings: readonly string[] = [];
       await store.update((tx) => {
-        warnings = policyWarnings(tx, () => change(tx));
+        warnings = policyWarnings(tx, () => guardingSuffixes(tx, () => change(tx)));
       }, cause);
       return { warnings };
     };

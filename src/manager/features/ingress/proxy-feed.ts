@@ -25,6 +25,7 @@ import { proxyStatuses, stoppingStatus } from "./proxy-status.js";
 import { changesRoutes, type RouteTable, routeTable } from "./route-table.js";
 import { ingressSettings, SETTINGS } from "./settings.js";
 import { storedStreaks, storeStreaks } from "./streak-record.js";
+import { withSuffixGuards } from "./suffix-guards.js";
 
 /** How long changes are collected, so that the services of a stack or a batch of certificates lead to few configs. */
 const FLUSH_DELAY_MS = 30;
@@ -296,7 +297,7 @@ export class ProxyFeed implements Proxies {
     this.#machine.serve({
       trustedProxies,
       proxyProtocol,
-      routes,
+      routes: this.#store.view((read) => withSuffixGuards(read, routes)),
       passwordFiles,
       certificates,
       challenges,
