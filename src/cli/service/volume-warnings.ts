@@ -3,6 +3,7 @@
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { clusterDigest, isClusterImage } from "../../model/images/cluster-images.js";
 import { clientRefusals, labelsOfService } from "../../model/labels/label-faults.js";
+import { listWarnings } from "../../model/network/listed-ports.js";
 import { specWarnings } from "../../model/spec-warnings.js";
 import type { Connection } from "../../operations/connection.js";
 import { ClientError, unlessFailed } from "../../operations/failure.js";
@@ -36,9 +37,10 @@ export async function warnOfVolumes(
   const write = { spec, before: current?.spec, isRollback: spec === current?.previousSpec };
   const [unknown] = await featureRefusals(connection, () => [write]);
   if (unknown) throw new ClientError(unknown.reason);
-  // A label that is going to be refused is named once, as the error.
+  // A label that is going to be refused is named once, as the error. So is a port that would have opened.
   const [refusal] = own.length > 0 ? (await tryChange(connection, change)).refusals : [];
-  if (refusal && own.includes(refusal.reason)) throw new ClientError(refusal.reason);
+  const opensPort = listWarnings(current?.spec, spec).length > 0;
+  if (refusal && (opensPort || own.includes(refusal.reason))) throw new ClientError(refusal.reason);
   printWarnings(invocation.terminal, warnings);
   return warnings;
 }
