@@ -8,7 +8,6 @@ import { CheckChangesRequest, PlannerService } from "../../../src/api/generated/
 import { ServiceImagesService, ServiceWrite } from "../../../src/api/generated/tswarm/v1/service_images.js";
 import { routeTable } from "../../../src/manager/features/ingress/route-table.js";
 import { withSuffixGuards } from "../../../src/manager/features/ingress/suffix-guards.js";
-import { nodeConstraint } from "../../../src/model/constraint.js";
 import { STACK_LABEL } from "../../../src/model/labels/stack-labels.js";
 import { MEANING_LABEL } from "../../../src/model/stacks/compose-meaning.js";
 import { TAKEOVER_LABEL, takeoverConfigName } from "../../../src/model/stacks/takeover-record.js";
@@ -97,19 +96,19 @@ test("what a service has from before passes a change, a rollback and an undo", a
 test("a takeover keeps the port that it finds", async (t) => {
   const cluster = await TestCluster.start(t, 1);
   const web = site({ ...LIST, [STACK_LABEL]: "shop", [MEANING_LABEL]: "compose" }, ["8080:80"], "shop_web");
-  const placement = { constraints: [nodeConstraint(nodeId(1))], preferences: [], platforms: [], maxReplicas: 0 };
-  const taken = { ...web, task: { ...web.task!, placement } };
-  const refusals = async (spec: ServiceSpec) => {
-    const request = CheckChangesRequest.fromPartial({ services: [{ id: "new web", spec }] });
+  const labels = { [TAKEOVER_LABEL]: JSON.stringify({ nodeId: nodeId(1) }) };
+  const annotations = { name: takeoverConfigName("shop"), labels };
+  const record = ConfigSpec.fromPartial({ annotations, data: Buffer.from("-") });
+  const refusals = async (...specs: readonly ConfigSpec[]) => {
+    const configs = specs.map((spec) => ({ id: "new record", spec }));
+    const request = CheckChangesRequest.fromPartial({ services: [{ id: "new web", spec: web }], configs });
     return (await cluster.call(PlannerService.checkChanges, request)).refusals.map(({ reason }) => reason).join();
   };
-  t.regex(await refusals(web), BYPASS);
-  t.is(await refusals(taken), "");
-  await refusedAs(t, cluster.createService(taken), INVALID_ARGUMENT, BYPASS);
-  const labels = { [TAKEOVER_LABEL]: JSON.stringify({ nodeId: nodeId(1) }) };
-  const record = { annotations: { name: takeoverConfigName("shop"), labels }, data: Buffer.from("-") };
-  await cluster.call(ControlService.createConfig, { spec: ConfigSpec.fromPartial(record) });
-  await cluster.createService(taken);
+  t.regex(await refusals(), BYPASS);
+  t.is(await refusals(record), "");
+  await refusedAs(t, cluster.createService(web), INVALID_ARGUMENT, BYPASS);
+  await cluster.call(ControlService.createConfig, { spec: record });
+  await cluster.createService(web);
 });
 
 test("the rules of a path cover its suffixes from the change on that protects the path", async (t) => {

@@ -5,7 +5,6 @@ import {
   type PortConfig,
   PortConfig_PublishMode as PublishMode,
 } from "../../../../api/generated/docker/swarmkit/v1/types.js";
-import { STACK_LABEL } from "../../../../model/labels/stack-labels.js";
 import { ALLOW_FROM_LABEL } from "../../../../model/network/allow-lists.js";
 import { portsText } from "../../../../model/network/listed-ports.js";
 import { nodeLocalDriver } from "../../../../model/network/node-local-networks.js";
@@ -17,12 +16,12 @@ import {
 } from "../../../../model/network/private-ports.js";
 import { portKey } from "../../../../model/ports/publish-label.js";
 import { serviceNetworks } from "../../../../model/service-spec.js";
-import { takeoverConfigName, takeoverIn } from "../../../../model/stacks/takeover-record.js";
 import { isSameEndpoint } from "../../../../model/task-meaning.js";
 import { failedPrecondition } from "../../../../rpc/status-error.js";
-import { nameKey, type StoreReader } from "../../../../store/tables.js";
+import type { StoreReader } from "../../../../store/tables.js";
 import { hostnameOf, serviceName } from "../../../calls/names.js";
 import type { AdmissionStep, DryRun, ServiceWrite } from "../../../control/hooks.js";
+import { isTakenOver } from "../../../control/own-choice.js";
 import { mayBeginAccessDefault } from "../../../derived-defaults.js";
 import type { FeatureUse, ReturningHost } from "../../../docker-guards/feature-use.js";
 import { PRIVATE_PORTS, privateKeysOf, servicesWithPrivatePorts } from "../../../private-ports.js";
@@ -91,18 +90,11 @@ function beginningPorts(write: ServiceWrite, read: StoreReader): readonly PortCo
   const { spec, stored } = write;
   const ports = newDatabasePorts(spec, stored?.spec);
   if (ports.length === 0 || isUndo(write) || !mayBeginAccessDefault(read)) return [];
-  return isTakenOver(spec, stored, read) ? [] : ports;
+  return isTakenOver(write, read) ? [] : ports;
 }
 
 function isUndo({ spec, restoredSpec }: ServiceWrite): boolean {
   return restoredSpec !== undefined && isSameEndpoint(restoredSpec.endpoint, spec.endpoint);
-}
-
-function isTakenOver(spec: ServiceSpec, stored: Service | undefined, read: StoreReader): boolean {
-  const stack = spec.annotations?.labels[STACK_LABEL];
-  if (stored || !stack) return false;
-  const record = takeoverIn(read.find("config", "name", nameKey(takeoverConfigName(stack)))[0]);
-  return record !== undefined && record !== "damaged" && !record.isDone;
 }
 
 /** @throws StatusError (FAILED_PRECONDITION) */
