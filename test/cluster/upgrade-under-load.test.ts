@@ -86,6 +86,8 @@ async function checkOfficeClosed(t: ExecutionContext, bed: HttpsBed, hosts: read
   for (const host of hosts) {
     t.like(await bed.request(host, SHOP, { path: "/office" }), { status: 403 }, host);
     t.like(await bed.echo(host, SHOP, { path: "/office/hours" }), { version: "1" }, host);
+    // The rules of a path that was protected before the upgrade do not begin to cover its suffixes.
+    t.like(await bed.echo(host, SHOP, { path: "/office.json" }), { version: "1" }, host);
   }
 }
 
