@@ -5,7 +5,7 @@
  * datagrams of encrypted networks to it.
  */
 import { type Association, type Policy, xfrm } from "../native-bindings/xfrm/index.js";
-import { BLACKHOLE_INDEX, ENCRYPT_MARK, ENCRYPTED_SOURCE_PORT, INTERFACE_ID, REQUEST_ID } from "./identity.js";
+import { ENCRYPT_MARK, ENCRYPTED_SOURCE_PORT, INTERFACE_ID, REQUEST_ID } from "./identity.js";
 import { spiOf } from "./spi.js";
 import type { IpsecKey, IpsecWanted } from "./wanted.js";
 
@@ -13,11 +13,6 @@ import type { IpsecKey, IpsecWanted } from "./wanted.js";
 const ALGORITHM = "rfc4106(gcm(aes))";
 const ICV_BITS = 64;
 const IPPROTO_UDP = 17;
-/**
- * The lowest number wins, and the policy for marked datagrams comes first, because the other one selects them too. 0.7.0 uses 0 and 1, and
- * cannot remove a policy with a link, so its own policies must win after a downgrade.
- */
-const PRIORITIES = { marked: 2, any: 3 } as const;
 
 export interface ExpectedPeer {
   readonly receiving: readonly Association[];
@@ -68,17 +63,16 @@ function policyFor({ source, destination, protocol, spi, mode, requestId }: Asso
       protocol: IPPROTO_UDP,
       sourcePort: ENCRYPTED_SOURCE_PORT,
       destinationPort: port,
-      // A container's datagram can have the same addresses and ports after masquerading, but it is routed to a real link.
-      linkIndex: BLACKHOLE_INDEX,
     },
     direction: xfrm.XFRM_POLICY_OUT,
     action: xfrm.XFRM_POLICY_ALLOW,
-    priority: PRIORITIES.any,
+    // The policy for marked datagrams comes first: this one selects them too.
+    priority: 1,
     templates: [{ source, destination, protocol, spi, requestId, mode }],
   };
 }
 
 /** Returns a copy of the policy for marked datagrams, which selects the second generation of the association. */
 export function forMarked(policy: Policy): Policy {
-  return { ...policy, priority: PRIORITIES.marked, mark: { value: ENCRYPT_MARK, mask: 0xffffffff } };
+  return { ...policy, priority: 0, mark: { value: ENCRYPT_MARK, mask: 0xffffffff } };
 }

@@ -134,9 +134,9 @@ export function associationId({ destination, spi }: Association): string {
 
 export function policyKey({ selector, mark }: Policy): string {
   const { source, sourcePrefixLength, destination, destinationPrefixLength } = selector;
-  const { protocol, sourcePort, destinationPort, linkIndex = 0 } = selector;
+  const { protocol, sourcePort, destinationPort } = selector;
   const addresses = `${source}/${sourcePrefixLength} ${destination}/${destinationPrefixLength}`;
-  return `${addresses} ${protocol} ${sourcePort} ${destinationPort} ${linkIndex} ${mark?.value ?? 0}`;
+  return `${addresses} ${protocol} ${sourcePort} ${destinationPort} ${mark?.value ?? 0}`;
 }
 
 /** Whether two associations do the same, whatever their marks. */

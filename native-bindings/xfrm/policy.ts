@@ -27,8 +27,6 @@ export interface Selector {
   /** The source port; 0 matches every port. */
   readonly sourcePort: number;
   readonly destinationPort: number;
-  /** The link to which the packets are routed; absent for every link. */
-  readonly linkIndex?: number;
 }
 
 /** The association that a policy asks for. Its SPI is 0 where any association with the request id will do. */
@@ -59,7 +57,6 @@ const ONE_PORT = 0xffff;
 /** Byte offsets in struct xfrm_userpolicy_info of include/uapi/linux/xfrm.h. */
 const PORTS_AT = 32;
 const FAMILY_AT = 40;
-const LINK_AT = 48;
 const PRIORITY_AT = xfrm.SELECTOR_BYTES + xfrm.LIFETIME_LIMITS_BYTES + 32;
 const DIRECTION_AT = PRIORITY_AT + 8;
 
@@ -101,13 +98,11 @@ function writeSelector(writer: MessageWriter, selector: Selector): void {
   writeAddress(writer, source);
   for (const port of [destinationPort, sourcePort]) writer.u16be(port).u16(port === ALL_PORTS ? ALL_PORTS : ONE_PORT);
   writer.u16(familyOf(destination)).u8(selector.destinationPrefixLength).u8(selector.sourcePrefixLength);
-  writer.u8(selector.protocol).zeroes(3);
-  writer.u32(selector.linkIndex ?? 0).zeroes(4);
+  writer.u8(selector.protocol).zeroes(3 + 8);
 }
 
 function parseSelector(payload: Buffer): Selector {
   const family = payload.readUInt16LE(FAMILY_AT);
-  const linkIndex = payload.readUInt32LE(LINK_AT);
   return {
     destination: readAddress(payload, 0, family),
     source: readAddress(payload, xfrm.ADDRESS_BYTES, family),
@@ -116,7 +111,6 @@ function parseSelector(payload: Buffer): Selector {
     destinationPrefixLength: payload.readUInt8(FAMILY_AT + 2),
     sourcePrefixLength: payload.readUInt8(FAMILY_AT + 3),
     protocol: payload.readUInt8(FAMILY_AT + 4),
-    ...(linkIndex !== 0 && { linkIndex }),
   };
 }
 
