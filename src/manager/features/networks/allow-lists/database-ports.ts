@@ -1,5 +1,4 @@
 /** Begins the default that keeps a database's new port from strangers, and refuses the port where it would not hold. */
-import type { Service } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../../../api/generated/docker/swarmkit/v1/specs.js";
 import {
   type PortConfig,
