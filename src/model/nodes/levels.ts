@@ -18,7 +18,7 @@ export const PREVIOUS_RELEASE = "0.7.0";
  * The release that each level belongs to, beginning with level 1. A commit that adds a stored form appends an entry,
  * and extends test/cluster/upgrade-under-load.test.ts.
  */
-const RELEASES_OF_LEVELS: readonly string[] = ["0.7.0", "0.8.0", "0.8.0", "0.8.0"];
+const RELEASES_OF_LEVELS: readonly string[] = ["0.7.0", "0.8.0", "0.8.0", "0.8.0", "0.8.0"];
 
 const MAX_NAMES = 5;
 
@@ -27,7 +27,7 @@ export const FIRST_LEVEL = 1;
 /** The level from which the cluster keeps containers, ties services to their data and backs up without being asked. */
 export const DATA_DEFAULTS_LEVEL = 3;
 /** The level from which the cluster closes what nobody has asked to open. */
-export const ACCESS_DEFAULTS_LEVEL = 4;
+export const ACCESS_DEFAULTS_LEVEL = 5;
 /** The highest level that this build supports. */
 export const OWN_LEVEL = RELEASES_OF_LEVELS.length;
 
