@@ -1,5 +1,6 @@
 /** Tests that every kind of change that admits more clients to a route says so, with a real manager. */
 import test, { type ExecutionContext } from "ava";
+import { POLICIES } from "../../src/manager/features/ingress/policy-records.js";
 import { storeUnchecked } from "../manager/allow-lists/bed.js";
 import { TestCluster } from "../manager/test-cluster.js";
 import { execute, start } from "./run.js";
@@ -159,4 +160,30 @@ test("why names an allow=none from before, until its advice is followed", async 
   t.regex((await tsctl("why web")).stdout, /allow=none admits every address.*allow=0\.0\.0\.0\/0,::\/0/s);
   t.is((await tsctl(update("--label-add tswarm.http.allow=0.0.0.0/0,::/0"))).stderr, "");
   t.notRegex((await tsctl("why web")).stdout, /admits every address/);
+});
+
+test("why names an allow=none that a policy has from before, until its advice is followed", async (t) => {
+  const { cluster, tsctl } = await startCluster(t, [policy("staff compress=true"), create("web", "policy=staff")]);
+  await cluster.manager.store.update((tx) => {
+    POLICIES.put(tx, { ...POLICIES.get(tx, "staff")!, settings: { allow: "none" } });
+  });
+  t.regex(
+    (await tsctl("why web")).stdout,
+    /policy staff,\s+allow=none\s+admits\s+every\s+address.*policy set staff '?allow=0/s,
+  );
+  await tsctl(policy("staff allow=0.0.0.0/0,::/0"));
+  t.notRegex((await tsctl("why web")).stdout, /admits every address/);
+});
+
+test("why names the suffixes of a path that was protected before, until its advice is followed", async (t) => {
+  const { cluster, tsctl } = await startCluster(t, [create("web", "routes.admin.path=/admin")]);
+  const [web] = cluster.manager.store.view((read) => read.all("service"));
+  const deny = { "tswarm.http.routes.admin.deny": "true" };
+  await storeUnchecked(cluster, web!.id, { ...web!.spec!.annotations!.labels, ...deny });
+  await cluster.manager.idle();
+  t.regex((await tsctl("why web")).stdout, /rules of a\.test\/admin do not cover suffixes,\s+as in \/admin\.json/);
+  const keys = ["dot.path=/admin.", "dot.path-match=starts-with", "dot.deny=true", "new.path=/new", "new.deny=true"];
+  await tsctl(update(keys.map((key) => `--label-add tswarm.http.routes.${key}`).join(" ")));
+  await cluster.manager.idle();
+  t.notRegex((await tsctl("why web")).stdout, /suffixes/);
 });

@@ -17,6 +17,7 @@ import { planAddresses } from "../../src/cli/stack/addresses/plan.js";
 import { resultsLabel } from "../../src/model/ingress/check-results.js";
 import { ADDRESSES_LABEL } from "../../src/model/labels/node-labels.js";
 import { CHECK_RESULTS_LABEL } from "../../src/model/labels/task-label.js";
+import { PRIVATE_PORTS_LABEL } from "../../src/model/network/allow-lists.js";
 import { AGENT_LABELS } from "../agent-labels.js";
 import { addressedNode, type NodeAddresses } from "../model/addressed-node.js";
 
@@ -28,6 +29,8 @@ interface Case {
   /** One for each task; undefined for a task that is not checked. */
   readonly checks?: readonly (Partial<CheckResult> | undefined)[];
   readonly isDocker?: boolean;
+  /** The ports that the tasks name as having the default of databases. */
+  readonly privateKeys?: string;
   /** The first one runs the tasks. */
   readonly nodes?: readonly NodeAddresses[];
   /** What a node finds, if it is asked. */
@@ -52,6 +55,7 @@ function linesOf({
   ingress,
   checks = [PASSED],
   isDocker,
+  privateKeys,
   nodes: addressed,
   answer,
 }: Case): string {
@@ -71,6 +75,7 @@ function linesOf({
         serviceId: "s",
         nodeId: nodes[0]!.id,
         status: { state: TaskState.RUNNING },
+        serviceAnnotations: { labels: privateKeys ? { [PRIVATE_PORTS_LABEL]: privateKeys } : {} },
         annotations: check && {
           labels: { [CHECK_RESULTS_LABEL]: resultsLabel([CheckResult.create({ url: SHOP, ...check })])! },
         },
@@ -91,6 +96,11 @@ function linesOf({
 
 const CASES: Readonly<Record<string, readonly [Case, string]>> = {
   "a good route": [{}, `web answers at ${SHOP}`],
+  "a database's private port beside another": [
+    { ...PORT, ports: [{ publishedPort: 81 }, { publishedPort: 90 }], privateKeys: "81/tcp" },
+    "web answers at 192.0.2.1:81: as a database, it admits only private addresses and the cluster's nodes\n" +
+      "web answers at 192.0.2.1:90",
+  ],
   "a route while the proxy is off": [{ ingress: OFF }, ""],
   "a denied route": [{ rules: { denies: true } }, ""],
   "an error": [{ answer: { status: 502 } }, `web answers 502 at ${SHOP}`],

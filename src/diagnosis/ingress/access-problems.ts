@@ -1,9 +1,11 @@
 /** Finds routes that are closed, lack their login service, or can be bypassed through a published port. It is pure. */
 
 import { getOrAdd } from "../../async/get-or-add.js";
-import { allowNoneLabels } from "../../model/ingress/http-routes.js";
-import { EVERYBODY } from "../../model/ingress/http-settings.js";
+import { allowNoneLabels, serviceRouting, usesPolicy } from "../../model/ingress/http-routes.js";
+import { EVERYBODY, NONE } from "../../model/ingress/http-settings.js";
 import { bypassesOf } from "../../model/ingress/route-bypass.js";
+import { barePath } from "../../model/ingress/route-paths.js";
+import { isProtected } from "../../model/ingress/route-protection.js";
 import { lackingMiddlewares, type MiddlewareLookUp, middlewareLookUp } from "../../model/traefik/counterparts.js";
 import { nameList } from "../../operations/name-list.js";
 import { serviceName } from "../../operations/objects.js";
@@ -52,15 +54,34 @@ export function bypassedRoutes({ service }: ServiceCase, own: readonly HttpRoute
   };
 }
 
-/** The leader refuses a new allow=none, but a service may have it from before. */
-export function misleadingList({ service }: ServiceCase): RouteFault | undefined {
-  const [label] = allowNoneLabels(service.spec);
-  if (label === undefined) return undefined;
+export function openSuffixes({ service }: ServiceCase, own: readonly HttpRoute[]): RouteFault | undefined {
+  const open = own.filter(({ hasOpenSuffixes }) => hasOpenSuffixes);
+  if (open.length === 0) return undefined;
+  const stem = `${barePath(open[0]!.path)}.`;
   return {
     severity: "warning",
-    summary: `the label ${label}=none admits every address`,
+    summary: `the access rules of ${nameList(open.map(siteName))} do not cover suffixes, as in ${stem}json`,
+    cause: `many applications answer ${stem}json as they answer the path without a suffix; to cover the suffixes, add a route for the path "${stem}" with path-match=starts-with and the same rules`,
+    command: tsctl("service inspect --pretty", serviceName(service)),
+  };
+}
+
+/** The leader refuses a new allow=none, but a service or a policy may have it from before. */
+export function misleadingList({ snapshot, service }: ServiceCase, own: readonly HttpRoute[]): RouteFault | undefined {
+  // On a shared route, none leaves a service under its partner's rules, from which the advice would free it.
+  if (own.some(({ shares }) => shares.length > 1 && shares.some(({ rules }) => isProtected(rules)))) return undefined;
+  const [label] = allowNoneLabels(service.spec);
+  const policy = snapshot.ingress?.policies.find(
+    ({ policy: one }) => one?.settings.allow === NONE && usesPolicy(serviceRouting(service.spec), one.name),
+  )?.policy?.name;
+  if (label === undefined && policy === undefined) return undefined;
+  return {
+    severity: "warning",
+    summary: `${label ? `the label ${label}=none` : `in the policy ${policy}, allow=none`} admits every address`,
     cause: `the value none switches the list of clients off; to admit nobody, use the key deny; to go on admitting everybody, write ${EVERYBODY}`,
-    command: updateService(serviceName(service), "--label-add", `${label}=${EVERYBODY}`),
+    command: label
+      ? updateService(serviceName(service), "--label-add", `${label}=${EVERYBODY}`)
+      : tsctl("ingress policy set", policy!, `allow=${EVERYBODY}`),
   };
 }
 

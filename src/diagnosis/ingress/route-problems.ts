@@ -27,6 +27,7 @@ import {
   closedRoutes,
   lostMiddlewares,
   misleadingList,
+  openSuffixes,
   type RouteFault,
   withoutLogin,
 } from "./access-problems.js";
@@ -63,14 +64,14 @@ export function routeProblems(serviceCase: ServiceCase, diagnosis: ServiceDiagno
       closed,
       login,
       claim: unmetClaims(serviceCase, own),
-      bypass: bypassedRoutes(serviceCase, own),
+      bypass: bypassedRoutes(serviceCase, own) ?? openSuffixes(serviceCase, own),
       ...joined(traffic, answer),
     };
   };
   const faults: Faults = routing
     ? {
         ...(routes.state === "on" && whileOn()),
-        labels: misleadingList(serviceCase),
+        labels: misleadingList(serviceCase, own),
         middlewares: lostMiddlewares(serviceCase),
       }
     : { labels: unreadableLabels(serviceCase) };

@@ -30,6 +30,7 @@ export interface HttpRoute {
   readonly path: string;
   readonly isPlain: boolean;
   readonly shares: readonly RouteShare[];
+  readonly hasOpenSuffixes?: boolean | undefined;
 }
 
 /** What a browser asks for. */
@@ -78,12 +79,14 @@ export function routesOf(snapshot: ClusterSnapshot): Routes {
 
 /** The status and the services were not read at the same moment, so a service may be gone. */
 function servedRoutes({ ingress, services }: ClusterSnapshot): HttpRoute[] {
-  return (ingress?.routes ?? []).flatMap(({ route, backends }) => {
+  return (ingress?.routes ?? []).flatMap(({ route, backends, hasOpenSuffixes }) => {
     const shares = (route?.shares ?? []).flatMap(({ serviceId, route: name = "", weight, rules, target }, at) => {
       const service = services.get(serviceId);
       return service ? { service, name, weight, rules, backend: backends[at], port: target?.port } : [];
     });
-    return route && shares.length > 0 ? { host: route.host, path: route.path, isPlain: route.isPlain, shares } : [];
+    return route && shares.length > 0
+      ? { host: route.host, path: route.path, isPlain: route.isPlain, shares, hasOpenSuffixes }
+      : [];
   });
 }
 

@@ -9,6 +9,7 @@ import { FILLED_COPIES } from "./filled-copies.js";
 import { IMAGES } from "./images.js";
 import { INGRESS } from "./ingress.js";
 import { NOTIFICATIONS } from "./notifications.js";
+import { OPEN_DATABASES } from "./open-databases.js";
 import { PINS } from "./pins.js";
 import { PULL_OBSTACLES } from "./pull-obstacles.js";
 import { HOLDS } from "./recovery.js";
@@ -36,6 +37,7 @@ const SOURCES = {
   variables: VARIABLES,
   strategy: STRATEGY,
   expiringClients: EXPIRING_CLIENTS,
+  openDatabases: OPEN_DATABASES,
   reports: REPORTS,
 };
 

@@ -8,7 +8,7 @@ import { attempt } from "../../async/attempt.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { quoted, readingFault } from "../labels/label-faults.js";
 import { isJob } from "../service-spec.js";
-import { HTTP_LABEL_PREFIX, HTTP_LABELS, HTTP_NAME, NAMED_ROUTE_PREFIX } from "./http-labels.js";
+import { DEFAULT_POLICY, HTTP_LABEL_PREFIX, HTTP_LABELS, HTTP_NAME, NAMED_ROUTE_PREFIX } from "./http-labels.js";
 import {
   canonicalKey,
   combinationProblem,
@@ -327,6 +327,13 @@ export function allowNoneLabels(spec: ServiceSpec | undefined): readonly string[
 /** Lists the policies that a route names. */
 export function policiesOf({ layers }: HttpRoute): readonly string[] {
   return layers.slice(layers.lastIndexOf(NONE) + 1).filter((layer) => typeof layer === "string");
+}
+
+/** Whether a policy applies to one of a service's routes, by its name or as the default. */
+export function usesPolicy(routing: HttpRouting | undefined, name: string): boolean {
+  const applies = (route: HttpRoute): boolean =>
+    policiesOf(route).includes(name) || (name === DEFAULT_POLICY && !route.layers.includes(NONE));
+  return routing?.routes.some(applies) ?? false;
 }
 
 /** Lists the secrets that the labels name, as they write them: those of certificates and of passwords. */

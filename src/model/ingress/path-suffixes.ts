@@ -19,6 +19,11 @@ export function takesSuffix(path: string): boolean {
   return matchOf(path) !== "starts-with" && !barePath(path).endsWith("/") && barePath(path).length < MAX_PATH_LENGTH;
 }
 
+/** Returns "/admin.*" for "/admin". */
+export function suffixesOf(path: string): string {
+  return markedPath(`${barePath(path)}.`, "starts-with");
+}
+
 /**
  * Adds a route such as "/admin.*" for each protected one.
  * @param coversSuffixes whether a service's access rules for a route apply to suffixes
@@ -34,7 +39,7 @@ export function withSuffixRoutes(
     const guard = shares.find(({ serviceId, rules }) => guardsContent(rules) && coversSuffixes(serviceId, host + path));
     if (!guard) continue;
     const stem = `${barePath(path)}.`;
-    const suffixed = markedPath(stem, "starts-with");
+    const suffixed = suffixesOf(path);
     const near = [...new Set(hostAndWildcard(host))].flatMap((name) => byHost.get(name) ?? []);
     // No route has this sign in its path. A route that names the suffixes itself has its own rules.
     const serving = added.get(host + suffixed) ?? routeOfRequest(near, host, `${stem}%`);

@@ -2,7 +2,7 @@
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { type PortConfig, PortConfig_Protocol as Protocol } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { RouteRules } from "../../api/generated/tswarm/v1/route_rules.js";
-import { isOpenToAll } from "../network/listed-ports.js";
+import { isOpenToAll } from "../network/list-ports.js";
 import { isProtected } from "./route-protection.js";
 
 /**

@@ -1,7 +1,7 @@
 /** Relates the entries of a list of addresses to ports. The module is pure. */
 import { PortConfig_Protocol as Protocol } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { getOrAdd } from "../../async/get-or-add.js";
-import type { PortNumbers, PublishingSpec } from "../ports/publish-label.js";
+import { type PortNumbers, type PublishingSpec, restrictionOf } from "../ports/publish-label.js";
 import {
   ALLOW_FROM_LABEL,
   type AllowEntry,
@@ -30,6 +30,16 @@ export function scopesOf(list: AllowList | undefined): Scopes {
 
 export function isAbout(list: AllowList | undefined, port: TransportPort): boolean {
   return scopesOf(list).some((scope) => coversPort(scope, port));
+}
+
+export function isListed(spec: PublishingSpec | undefined, port: PortNumbers): boolean {
+  return isAbout(allowListOf(ALLOW_FROM_LABEL, spec?.annotations?.labels), transportPort(port));
+}
+
+/** Whether a port has neither a list of clients nor an address of its own. "0.0.0.0/0" stands for all addresses. */
+export function isOpenToAll(spec: PublishingSpec | undefined, port: PortNumbers): boolean {
+  const addresses = restrictionOf(spec).addressesOf(port);
+  return !isListed(spec, port) && (addresses?.some((address) => address.endsWith("/0")) ?? true);
 }
 
 /** Returns the ports in a list of clients that the service does not publish. */

@@ -21,6 +21,7 @@ import { HOST_GATEWAY } from "./extra-hosts.js";
 import { type AddressRun, subtractRuns } from "./ip-ranges.js";
 import { includesScope, scopesOf, transportPort, unpublishedScopes } from "./list-ports.js";
 import { isWildcard, matchesName } from "./name-patterns.js";
+import { databasePorts } from "./private-ports.js";
 import { privateRuns, publicRuns } from "./public-address.js";
 
 type Spec = PublishingSpec | undefined;
@@ -101,6 +102,7 @@ function widerClients(
 ): string | undefined {
   const [known = [], wanted = []] = [before, after].map((spec) => spec?.endpoint?.ports);
   const continued = continuedPorts(known, wanted);
+  const ofDatabase = databasePorts(after);
   // The ports of a range mostly have the same entries, and comparing long lists takes time.
   const examples = new Map<string, string>();
   for (const port of wanted) {
@@ -117,7 +119,10 @@ function widerClients(
       if (!added) return "";
       return clients ? `more clients, such as ${firstOf(added)}` : "all clients";
     });
-    if (example) return `port ${portKey(port).replace(/^:/, "::")} opens to ${example}`;
+    if (!example) continue;
+    const name = `port ${portKey(port).replace(/^:/, "::")}`;
+    // Only the leader knows whether the default for databases takes the list's place, and says so itself.
+    return ofDatabase.includes(port) ? `${name} opens to more clients` : `${name} opens to ${example}`;
   }
   return undefined;
 }

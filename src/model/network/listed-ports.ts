@@ -11,9 +11,10 @@ import {
   restrictionOf,
 } from "../ports/publish-label.js";
 import { scopeOf } from "./address.js";
-import { ALLOW_FROM_LABEL, allowListOf } from "./allow-lists.js";
-import { isAbout, scopeTexts, transportPort } from "./list-ports.js";
+import { ALLOW_FROM_LABEL } from "./allow-lists.js";
+import { isListed, scopeTexts, transportPort } from "./list-ports.js";
 import { wideningWarnings } from "./list-widening.js";
+import { databasePorts } from "./private-ports.js";
 
 type Spec = PublishingSpec | undefined;
 
@@ -30,12 +31,6 @@ export function newlyListedPorts(before: Spec, after: PublishingSpec): readonly 
     (spec?.endpoint?.ports ?? []).filter((port) => port.publishMode === PublishMode.INGRESS && isListed(spec, port));
   const known = new Set(listed(before).map(portKey));
   return listed(after).filter((port) => !known.has(portKey(port)));
-}
-
-/** Whether a port has neither a list of clients nor an address of its own. "0.0.0.0/0" stands for all addresses. */
-export function isOpenToAll(spec: Spec, port: PortNumbers): boolean {
-  const addresses = restrictionOf(spec).addressesOf(port);
-  return !isListed(spec, port) && (addresses?.some((address) => address.endsWith("/0")) ?? true);
 }
 
 /** Returns "port 80/tcp" or "ports 80/tcp, 8000-8010/udp". A number that the cluster chooses is "::TARGET". */
@@ -55,8 +50,9 @@ function unlistedPortWarnings(before: Spec, after: PublishingSpec): readonly str
   const known = new Set(had.map(portKey));
   const continued = continuedPorts(had, has);
   const { addressesOf } = restrictionOf(after);
+  const ofDatabase = databasePorts(after);
   const added = has.filter((port) => {
-    if (known.has(portKey(port)) || isListed(after, port)) return false;
+    if (known.has(portKey(port)) || isListed(after, port) || ofDatabase.includes(port)) return false;
     // Where the earlier list would have applied, the warning is that of a wider list.
     if (isListed(before, continued(port) ?? port)) return false;
     return !addressesOf(port)?.every((address) => scopeOf(address) === "host");
@@ -70,8 +66,4 @@ function unlistedPortWarnings(before: Spec, after: PublishingSpec): readonly str
   return [
     `${portsText(added)} ${opens} to all clients, because label ${ALLOW_FROM_LABEL} names only other ports; to restrict ${ports}, add ${entry}`,
   ];
-}
-
-function isListed(spec: Spec, port: PortNumbers): boolean {
-  return isAbout(allowListOf(ALLOW_FROM_LABEL, spec?.annotations?.labels), transportPort(port));
 }

@@ -7,42 +7,38 @@ import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.j
 import { type PortConfig, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { bracketed } from "../ports/host-address.js";
 import { MAX_PORT } from "../ports/ports.js";
-import { portKey, restrictionOf } from "../ports/publish-label.js";
+import { portKey } from "../ports/publish-label.js";
 import { isDatabaseServer } from "../volumes/database-programs.js";
 import { programOf } from "../volumes/server-mounts.js";
 import { withLabelValues } from "./allow-list-labels.js";
 import { ALLOW_FROM_LABEL, allowListOf, DEFAULT_CLIENTS_LABEL, PRIVATE_PORTS_LABEL, scopeText } from "./allow-lists.js";
-import { isAbout, scopeTexts, transportPort } from "./list-ports.js";
+import { isAbout, isOpenToAll, scopeTexts, transportPort } from "./list-ports.js";
 import { addressesOf } from "./node-addresses.js";
 import { isPublicAddress, PRIVATE } from "./public-address.js";
 
-type Spec = ServiceSpec | undefined;
+type Spec = Partial<ServiceSpec> | undefined;
 
 export const PRIVATE_CLIENTS = "private addresses and the cluster's nodes";
 
-/** Returns the ports that have neither an address nor an entry in the list of clients. */
-function unrestrictedPorts(spec: Spec): readonly PortConfig[] {
-  const restriction = restrictionOf(spec);
-  const list = allowListOf(ALLOW_FROM_LABEL, spec?.annotations?.labels);
-  const ports = spec?.endpoint?.ports ?? [];
-  return ports.filter((port) => !restriction.addressesOf(port) && !isAbout(list, transportPort(port)));
+function openPorts(spec: Spec): readonly PortConfig[] {
+  return spec?.endpoint?.ports.filter((port) => isOpenToAll(spec, port)) ?? [];
 }
 
 /** Returns the ports of a database server that only the default can keep from strangers. */
 export function databasePorts(spec: Spec): readonly PortConfig[] {
-  const ports = unrestrictedPorts(spec);
+  const ports = openPorts(spec);
   return ports.length > 0 && spec?.task && isDatabaseServer(programOf(spec.task)) ? ports : [];
 }
 
 /** Returns those of them that a change adds, or whose own restriction it removes. */
 export function newDatabasePorts(spec: Spec, before: Spec): readonly PortConfig[] {
-  const known = new Set(unrestrictedPorts(before).map(portKey));
+  const known = new Set(openPorts(before).map(portKey));
   return databasePorts(spec).filter((port) => !known.has(portKey(port)));
 }
 
 /** Returns the ports at which the default is in force. @param keys those of the ports for which it has begun */
 export function privatePorts(spec: Spec, keys: readonly string[]): readonly PortConfig[] {
-  return keys.length === 0 ? [] : unrestrictedPorts(spec).filter((port) => keys.includes(portKey(port)));
+  return keys.length === 0 ? [] : openPorts(spec).filter((port) => keys.includes(portKey(port)));
 }
 
 /** Returns the keys of the ports that a service's present tasks name as having the default. */

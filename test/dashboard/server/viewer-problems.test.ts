@@ -108,6 +108,7 @@ const CLUSTERS: fc.Arbitrary<ClusterObjects> = fc
         obstacles: [{ serviceId: APP.id, image: "app:1", nodeIds: [idOf("h1")] }],
       }),
       strategy: "spread",
+      openDatabases: [],
       expiringClients: [{ name: "ci", expiresMs: NOW_MS, usedMs: 0 }],
       reports: new Map([[idOf("h1"), { report: HealthReport.fromPartial(report), askedMs: 0, answeredMs: 0 }]]),
     };

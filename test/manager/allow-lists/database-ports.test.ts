@@ -6,12 +6,14 @@ import {
 } from "../../../src/api/generated/docker/swarmkit/v1/control.js";
 import { ConfigSpec, type ServiceSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { DatabasePortsService } from "../../../src/api/generated/tswarm/v1/database_ports.js";
 import { openDatabaseProblems } from "../../../src/diagnosis/services/open-databases.js";
 import { privatePortsOnReturn } from "../../../src/manager/features/networks/allow-lists/database-ports.js";
 import { PRIVATE_PORTS } from "../../../src/manager/private-ports.js";
 import { ADDRESSES_LABEL } from "../../../src/model/labels/node-labels.js";
 import { STACK_LABEL } from "../../../src/model/labels/stack-labels.js";
 import { allowListOf, allowsClient } from "../../../src/model/network/allow-lists.js";
+import { listWarnings } from "../../../src/model/network/listed-ports.js";
 import { TAKEOVER_LABEL } from "../../../src/model/stacks/takeover-record.js";
 import { snapshotOf } from "../../../src/operations/snapshot/cluster-snapshot.js";
 import { AGENT_LABELS } from "../../agent-labels.js";
@@ -43,7 +45,10 @@ async function objectsOf({ manager }: TestCluster) {
 }
 
 async function reported(cluster: TestCluster): Promise<readonly string[]> {
-  return openDatabaseProblems(snapshotOf(await objectsOf(cluster))).map(({ summary }) => summary);
+  const { ports: openDatabases } = await cluster.call(DatabasePortsService.listOpen, {});
+  return openDatabaseProblems(snapshotOf({ ...(await objectsOf(cluster)), openDatabases })).map(
+    ({ summary }) => summary,
+  );
 }
 
 for (const [title, spec, stranger, lan] of [
@@ -62,7 +67,8 @@ for (const [title, spec, stranger, lan] of [
     { 40000: false, 5433: true },
     { 40000: true, 5433: false },
   ],
-  ["an address", server({ "tswarm.publish-on": "0.0.0.0/0:5432" }, [5432]), { 5432: true }, { 5432: true }],
+  ["an address", server({ "tswarm.publish-on": "203.0.113.5:5432" }, [5432]), { 5432: true }, { 5432: true }],
+  ["all addresses", server({ "tswarm.publish-on": "0.0.0.0/0:5432" }, [5432]), { 5432: false }, { 5432: true }],
 ] as const) {
   test(`the clients of a new port: ${title}`, async (t) => {
     const cluster = await TestCluster.start(t, 1);
@@ -108,6 +114,24 @@ test("a port that a takeover finds stays open and is reported, and one that is a
   t.deepEqual(await reported(cluster), ["the database admits clients from every address on port 5432/tcp"]);
   await cluster.updateService(id, () => server(labels, [5432, 5433], "postgres:17.1"));
   await untilAdmitted(cluster, STRANGER, { 5432: true, 5433: false });
+  await cluster.updateService(id, (spec) => ({ ...spec, mode: { $case: "replicated", value: { replicas: 0 } } }));
+  await cluster.until(
+    "the service has no task",
+    () => cluster.manager.store.view((read) => read.all("task")).length === 0,
+  );
+  t.deepEqual(await reported(cluster), ["the database admits clients from every address on port 5432/tcp"]);
+});
+
+test("a port that is added beside a list of other ports gets the default, and no warning calls it open", async (t) => {
+  const cluster = await TestCluster.start(t, 1);
+  const [one, two] = [[5433], [5432, 5433]].map((ports) => server({ [FROM]: `${STRANGER}:5433` }, ports));
+  const { id } = await cluster.createService(one!);
+  await cluster.updateService(id, () => two!);
+  await untilAdmitted(cluster, STRANGER, { 5432: false, 5433: true });
+  t.deepEqual(listWarnings(one, two!), []);
+  t.deepEqual(listWarnings(one, server({}, [5433])), [
+    `label ${FROM} is removed from the service: port 5433/tcp opens to more clients`,
+  ]);
 });
 
 test("a new port is refused while a node cannot enforce the default", async (t) => {

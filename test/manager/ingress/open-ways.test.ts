@@ -64,6 +64,18 @@ test("services that share a route are judged by the rules that they share", asyn
   await refusedAs(t, published, INVALID_ARGUMENT, BYPASS);
 });
 
+test("a service that lists everybody does not get the rules of its partner", async (t) => {
+  const cluster = await TestCluster.start(t, 0);
+  const lists = { web: LIST, canary: {}, open: { "tswarm.http.allow": "0.0.0.0/0,::/0" } };
+  for (const [name, list] of Object.entries(lists))
+    await cluster.createService(site({ "tswarm.http.weight": "1", ...list }, [], name));
+  const [route] = cluster.manager.store.view(routeTable).routes;
+  t.deepEqual(
+    route!.shares.map(({ rules }) => rules?.allowed),
+    [["192.0.2.0/24"], ["192.0.2.0/24"], undefined],
+  );
+});
+
 test("what a service has from before passes a change, a rollback and an undo", async (t) => {
   const cluster = await TestCluster.start(t, 0);
   const { id } = await cluster.createService(site({}, ["8080:80", "81:81"]));

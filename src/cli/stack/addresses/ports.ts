@@ -42,7 +42,7 @@ export function portAddresses(service: Service, running: readonly Task[], nodes:
       const found = addressesOf(range)?.map((address) => onOneAddress(service, range, address, node, others)) ?? [
         onAllAddresses(service, range, [node, ...others.filter(takesVisitors)].find(visitorAddress) ?? node),
       ];
-      if (!addressesOf(range) && hasDefaultAt(enforced, transportPort(range)))
+      if (hasDefaultAt(enforced, transportPort(range)))
         return found.map((address): Address => ({ ...address, isPrivate: true }));
       // A list does not apply to the node's own connection, so a trial would get an answer.
       if (!admitsNobody(service, range)) return found;

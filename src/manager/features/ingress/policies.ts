@@ -1,7 +1,7 @@
 /** Creates, changes and removes policies. The module is pure. */
 import type { PolicyStatus, SetPolicyRequest } from "../../../api/generated/tswarm/v1/ingress.js";
-import { DEFAULT_POLICY, HTTP_NAME } from "../../../model/ingress/http-labels.js";
-import { policiesOf } from "../../../model/ingress/http-routes.js";
+import { HTTP_NAME } from "../../../model/ingress/http-labels.js";
+import { policiesOf, usesPolicy } from "../../../model/ingress/http-routes.js";
 import {
   allowNoneRefusal,
   canonicalKey,
@@ -87,12 +87,7 @@ export function policyStatuses(read: StoreReader): readonly PolicyStatus[] {
   const policies = POLICIES.all(read).toSorted((a, b) => (a.name < b.name ? -1 : 1));
   const services = policies.length > 0 ? routedServices(read) : [];
   return policies.map((policy) => {
-    const users = services.filter(({ routing }) =>
-      routing.routes.some(
-        (route) =>
-          policiesOf(route).includes(policy.name) || (policy.name === DEFAULT_POLICY && !route.layers.includes(NONE)),
-      ),
-    );
+    const users = services.filter(({ routing }) => usesPolicy(routing, policy.name));
     return { policy, serviceCount: users.length };
   });
 }

@@ -45,6 +45,8 @@ export interface ResolvedRoute {
   /** Undefined for a route that only passes requests on. */
   readonly rules: RouteRules | undefined;
   readonly passwordFile?: PasswordFile | undefined;
+  /** Whether the route's list of clients names all addresses. Its rules then have no list. */
+  readonly listsEverybody?: boolean;
   /** Whether the route is closed only because its login service is not deployed, which the same deployment may do next. */
   readonly awaitsService?: boolean;
   /** Set when the route is closed for lack of a policy or a secret. */
@@ -76,7 +78,7 @@ export function resolveRoutes(
   const resolved = routing.routes.map((route): ResolvedRoute & { rules: RouteRules } => {
     if (route.hosts.length === 0) return { route, rules: RouteRules.create() };
     try {
-      const { rules, passwordFile } = rulesOf(read, layersOf(read, route, spec?.annotations?.labels[STACK_LABEL]));
+      const { rules, ...more } = rulesOf(read, layersOf(read, route, spec?.annotations?.labels[STACK_LABEL]));
       const { redirect, upstream, stripsPrefix = false } = route;
       if (!(route.target ?? redirect ?? upstream ?? rules.denies))
         throw new Closed(
@@ -86,7 +88,7 @@ export function resolveRoutes(
       const isBalanced = algorithm !== "round-robin" && !redirect && !upstream;
       return {
         route,
-        passwordFile,
+        ...more,
         rules: { ...rules, redirect, upstream, stripsPrefix, algorithm: isBalanced ? algorithm : "" },
       };
     } catch (error) {
@@ -147,7 +149,7 @@ function layersOf(read: StoreReader, { layers }: HttpRoute, stack: string | unde
 function rulesOf(
   read: StoreReader,
   layers: readonly Layer[],
-): { rules: RouteRules; passwordFile: PasswordFile | undefined } {
+): Pick<ResolvedRoute, "passwordFile" | "listsEverybody"> & { rules: RouteRules } {
   const settings: HttpSettings = Object.assign({}, ...layers.map((layer) => layer.settings));
   const problem = combinationProblem(settings);
   if (problem) throw new Closed(problem);
@@ -174,7 +176,7 @@ function rulesOf(
     compresses: settingOf(settings, "compress"),
     retries: settingOf(settings, "retry") || undefined,
   });
-  return { rules, passwordFile };
+  return { rules, passwordFile, listsEverybody: (settings.allow ?? NONE) !== NONE && rules.allowed.length === 0 };
 }
 
 function passwordFileOf(read: StoreReader, name: string, stack: string | undefined): PasswordFile {

@@ -13,6 +13,7 @@ import { isStoppedByUser } from "../../../model/stacks/user-stop.js";
 import type { StoreReader } from "../../../store/tables.js";
 import { isWanted } from "../../task-rules/task-life.js";
 import type { Requests } from "./feed-machine.js";
+import { routesWithOpenSuffixes } from "./suffix-guards.js";
 
 export function routeStatuses(
   read: StoreReader,
@@ -28,8 +29,10 @@ export function routeStatuses(
     // A service that was stopped on purpose can have no success.
     ...(isScaledToZero(read.get("service", serviceId)) && { failures: undefined }),
   });
+  const open = routesWithOpenSuffixes(read, routes);
   return routes.map((route) => ({
     route,
+    ...(open.has(route) && { hasOpenSuffixes: true }),
     backends: route.shares.map(({ serviceId }) => getOrAdd(backends, serviceId, () => backendOf(serviceId))),
   }));
 }

@@ -204,8 +204,9 @@ function sharesOf(name: string, queue: readonly Claimant[], unmet: UnmetClaim[])
   if (served.every(({ route }) => route.weight === 0))
     tell(served, `route ${name} sends no requests to any task, because all of its services have the weight 0`);
   // A canary that lacks the access rules must not open its part of the route.
-  const guard = served.find(({ rules }) => isProtected(rules));
-  const open = guard ? served.filter(({ rules }) => !isProtected(rules)) : [];
+  const hasOwnRules = ({ rules, listsEverybody }: Claimant) => listsEverybody || isProtected(rules);
+  const guard = served.find(hasOwnRules);
+  const open = isProtected(guard?.rules) ? served.filter((one) => !hasOwnRules(one)) : [];
   if (guard) {
     const text = `route ${name} is shared with service ${nameOf(guard)}, whose access rules therefore apply to this service too; give both services the same rules`;
     tell(open, text, { hasRemedy: true });

@@ -5,7 +5,7 @@
 import type { Service } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ProxyRoute } from "../../../api/generated/tswarm/v1/ingress.js";
 import { serviceRouting } from "../../../model/ingress/http-routes.js";
-import { takesSuffix, withSuffixRoutes } from "../../../model/ingress/path-suffixes.js";
+import { suffixesOf, takesSuffix, withSuffixRoutes } from "../../../model/ingress/path-suffixes.js";
 import { isProtected } from "../../../model/ingress/route-protection.js";
 import type { StoreReader } from "../../../store/tables.js";
 import type { ServiceWrite } from "../../control/hooks.js";
@@ -31,7 +31,19 @@ const SUFFIX_GUARDS = new Records(
 
 /** Returns the routes that the proxies serve. */
 export function withSuffixGuards(read: StoreReader, routes: readonly ProxyRoute[]): readonly ProxyRoute[] {
-  return withSuffixRoutes(routes, (id, name) => SUFFIX_GUARDS.get(read, id)?.exempt.includes(name) === false);
+  return withSuffixRoutes(routes, (id, name) => coversSuffixes(read, id, name));
+}
+
+/** Returns the protected routes whose suffixes lack their access rules. */
+export function routesWithOpenSuffixes(read: StoreReader, routes: readonly ProxyRoute[]): ReadonlySet<ProxyRoute> {
+  const served = withSuffixGuards(read, routes);
+  const lacking = withSuffixRoutes(served, (id, name) => !coversSuffixes(read, id, name)).slice(served.length);
+  const names = new Set(lacking.map(({ host, path }) => host + path));
+  return new Set(routes.filter(({ host, path }) => takesSuffix(path) && names.has(host + suffixesOf(path))));
+}
+
+function coversSuffixes(read: StoreReader, serviceId: string, name: string): boolean {
+  return SUFFIX_GUARDS.get(read, serviceId)?.exempt.includes(name) === false;
 }
 
 /** A new service has no clients to cut off, whatever has created it. */

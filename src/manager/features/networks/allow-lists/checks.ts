@@ -1,6 +1,7 @@
 /** Refuses a list of addresses that is wrong, or would not hold. Only changes are checked. */
 import type { Service } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../../../api/generated/docker/swarmkit/v1/specs.js";
+import type { PortConfig } from "../../../../api/generated/docker/swarmkit/v1/types.js";
 import { quoted } from "../../../../model/labels/label-faults.js";
 import { ALLOW_LABELS, allowLabelOf, listBytes, MAX_LIST_BYTES } from "../../../../model/network/allow-list-labels.js";
 import {
@@ -10,8 +11,14 @@ import {
   allowListOf,
   scopeText,
 } from "../../../../model/network/allow-lists.js";
-import { idleNones, scopeTexts, transportPort, unpublishedScopes } from "../../../../model/network/list-ports.js";
-import { isOpenToAll, portsText } from "../../../../model/network/listed-ports.js";
+import {
+  idleNones,
+  isOpenToAll,
+  scopeTexts,
+  transportPort,
+  unpublishedScopes,
+} from "../../../../model/network/list-ports.js";
+import { portsText } from "../../../../model/network/listed-ports.js";
 import { nodeLocalDriver } from "../../../../model/network/node-local-networks.js";
 import { portKey } from "../../../../model/ports/publish-label.js";
 import { serviceNetworks } from "../../../../model/service-spec.js";
@@ -23,6 +30,7 @@ import type { ServiceWrite } from "../../../control/hooks.js";
 import { isOwnChoice } from "../../../control/own-choice.js";
 import { isNodeLost, isOnNode, isWanted } from "../../../task-rules/task-life.js";
 import { lacksLists } from "./assignments.js";
+import { portsKeptPrivate } from "./database-ports.js";
 import { followers } from "./sources.js";
 
 /** @throws StatusError */
@@ -39,13 +47,13 @@ export function checkLists(write: ServiceWrite, read: StoreReader): void {
     for (const problem of problemsOf(label, spec, read)) if (!known.includes(problem)) throw invalidArgument(problem);
   }
   if (stored) checkNodes(spec, stored, read);
-  if (stored && isOwnChoice(write, read)) checkAddedPorts(spec, stored);
+  if (stored && isOwnChoice(write, read)) checkAddedPorts(spec, stored, portsKeptPrivate(write, read));
 }
 
 /** The ports of a new service pass, because whoever writes them writes the list at the same time. @throws StatusError */
-function checkAddedPorts(spec: ServiceSpec, stored: Service): void {
+function checkAddedPorts(spec: ServiceSpec, stored: Service, closed: readonly PortConfig[]): void {
   if (spec.annotations?.labels[ALLOW_FROM_LABEL] === undefined) return;
-  const known = new Set(stored.spec?.endpoint?.ports.map(portKey));
+  const known = new Set([...(stored.spec?.endpoint?.ports ?? []), ...closed].map(portKey));
   const added = spec.endpoint?.ports.filter((port) => !known.has(portKey(port)) && isOpenToAll(spec, port)) ?? [];
   if (added.length === 0) return;
   const [scope] = scopeTexts(added.filter(({ publishedPort }) => publishedPort > 0).map(transportPort));

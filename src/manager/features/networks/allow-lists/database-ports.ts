@@ -4,10 +4,12 @@ import {
   type PortConfig,
   PortConfig_PublishMode as PublishMode,
 } from "../../../../api/generated/docker/swarmkit/v1/types.js";
+import type { OpenDatabasePort } from "../../../../api/generated/tswarm/v1/database_ports.js";
 import { ALLOW_FROM_LABEL } from "../../../../model/network/allow-lists.js";
 import { portsText } from "../../../../model/network/listed-ports.js";
 import { nodeLocalDriver } from "../../../../model/network/node-local-networks.js";
 import {
+  databasePorts,
   newDatabasePorts,
   PRIVATE_CLIENTS,
   privateKeysIn,
@@ -50,6 +52,21 @@ export function noteDatabasePorts({ writes, read, isRollback }: DryRun): readonl
     if (ports.length === 0) return [];
     return `service ${write.spec.annotations?.name}: ${admitsText(ports)}, because the service is a database; to choose the clients yourself, list their addresses in the label ${ALLOW_FROM_LABEL}`;
   });
+}
+
+export function openDatabasePorts(read: StoreReader): readonly OpenDatabasePort[] {
+  return read.all("service").flatMap(({ id: serviceId, spec }) => {
+    const keys = databasePorts(spec).map(portKey);
+    return keys.filter((key) => !privateKeysOf(read, serviceId).includes(key)).map((key) => ({ serviceId, key }));
+  });
+}
+
+/** Returns the ports that the default closes once a write is stored. */
+export function portsKeptPrivate(write: ServiceWrite, read: StoreReader): readonly PortConfig[] {
+  return privatePorts(write.spec, [
+    ...privateKeysOf(read, write.serviceId),
+    ...beginningPorts(write, read).map(portKey),
+  ]);
 }
 
 /** Lists the reasons why no manager may be Docker's. */
@@ -98,9 +115,9 @@ function isUndo({ spec, restoredSpec }: ServiceWrite): boolean {
 
 /** @throws StatusError (FAILED_PRECONDITION) */
 function checkEnforced(write: ServiceWrite, read: StoreReader): void {
-  const { spec, stored, serviceId } = write;
+  const { spec, stored } = write;
   const beginning = beginningPorts(write, read);
-  const ports = privatePorts(spec, [...privateKeysOf(read, serviceId), ...beginning.map(portKey)]);
+  const ports = portsKeptPrivate(write, read);
   if (ports.length === 0 || isUndo(write)) return;
   const rule = `${portsText(ports)} of a database must admit only ${PRIVATE_CLIENTS}`;
   const known = beginning.length > 0 ? [] : localNetworks(stored?.spec, read);

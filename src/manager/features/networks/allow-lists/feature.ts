@@ -2,6 +2,7 @@
 
 import type { Service, Task } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import { PortConfig_PublishMode as PublishMode } from "../../../../api/generated/docker/swarmkit/v1/types.js";
+import { DatabasePortsService } from "../../../../api/generated/tswarm/v1/database_ports.js";
 import { harmful } from "../../../../model/docker/docker-limits.js";
 import { internalLabel, type Label, serviceLabel } from "../../../../model/labels/label.js";
 import { enforcesAllowLists } from "../../../../model/labels/node-labels.js";
@@ -23,6 +24,7 @@ import {
 import { isAbout, transportPort } from "../../../../model/network/list-ports.js";
 import { listWarnings } from "../../../../model/network/listed-ports.js";
 import { serviceName } from "../../../calls/names.js";
+import { unaryService } from "../../../calls/unary-service.js";
 import { CHOSEN } from "../../../control/hooks.js";
 import { serviceOpenings } from "../../../events/service-events.js";
 import type { Feature } from "../../../feature.js";
@@ -30,7 +32,13 @@ import { PRIVATE_PORTS } from "../../../private-ports.js";
 import type { NeededPlugin } from "../../../scheduler/plugins.js";
 import { PRESENT_LISTS } from "./assignments.js";
 import { checkLists } from "./checks.js";
-import { DATABASE_PORTS, noteDatabasePorts, privatePortsOnReturn, privatePortUses } from "./database-ports.js";
+import {
+  DATABASE_PORTS,
+  noteDatabasePorts,
+  openDatabasePorts,
+  privatePortsOnReturn,
+  privatePortUses,
+} from "./database-ports.js";
 import { ListKeeper } from "./list-keeper.js";
 import { reviewLists } from "./warnings.js";
 
@@ -80,6 +88,17 @@ export const ALLOW_LISTS: Feature = {
   plugin: neededFilter,
   amendment: PRESENT_LISTS,
   leader: ({ store }) => ({ reconcilers: [new ListKeeper(store)] }),
+  rpcs: [
+    {
+      definition: DatabasePortsService,
+      callers: "users",
+      reads: ["listOpen"],
+      onLeader: (_, context) =>
+        unaryService(DatabasePortsService, context, {
+          listOpen: () => ({ ports: context.store.view(openDatabasePorts) }),
+        }),
+    },
+  ],
 };
 
 /** Where a list cannot hold, the task needs what no node has, and so never runs. */
