@@ -253,10 +253,7 @@ test("a write warns of a new name, of a wildcard that ends connections, and of n
   const stderr = async (line: string) => (await run(line)).stderr;
   const web = (list: string, more: object = {}) => ({ web: app("web:1", more, { [TO]: list }) });
   await run(deploy(web("public:443")));
-  // The test's agent answers no inspection.
-  t.deepEqual((await stderr(deploy(web("a.example:443")))).match(/.*allow-to.*/g), [
-    "tsctl: warning: the new tswarm.allow-to of shop_web is stored, but may not be enforced on node host1 yet",
-  ]);
+  t.notRegex(await stderr(deploy(web("a.example:443"))), /allow-to/);
   const wildcard = await stderr(deploy(web("*.example:443")));
   t.regex(wildcard, /allow-to becomes less strict: its entry "\*.example:443" /);
   t.regex(wildcard, /open connections to hosts under \*.example will drop .* after the next DNS lookup/s);

@@ -6,6 +6,7 @@ import { join, resolve } from "node:path";
 import type { ExecutionContext } from "ava";
 import { taskProcess } from "../../scripts/demo/task-process.js";
 import { type Cluster, CONTROL } from "../../scripts/fabric/cluster.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { kernelTest } from "../kernel/kernel-test.js";
 import { running, STEADY_LEADER, withCluster } from "./with-cluster.js";
 
@@ -16,6 +17,7 @@ const NEEDS = ["nftables", "ipv6", "vxlan", "load-balancer", "native-speed"] as 
 const [OFFICE, STRANGER, PRIVATE] = ["203.0.113.7", "198.51.100.9", "172.31.9.9"];
 const HOSTS = ["host1", "host2"] as const;
 const METRICS = "127.0.0.1:9323";
+const CLOSED = "tswarm.allow-from=none";
 const REFUSED = "error ECONNREFUSED";
 
 function setUpHosts(cluster: Cluster): void {
@@ -213,9 +215,16 @@ async function check(t: ExecutionContext, cluster: Cluster): Promise<void> {
   checkHistory(t, cluster);
 
   await cluster.stopDaemon("host2", "SIGKILL");
-  const unconfirmed = cluster.outcome(["service", "update", "--allow-from-add", "192.0.2.1", "web"]);
-  t.regex(unconfirmed.stderr, /the new tswarm\.allow-from .* enforced on (node )?host2 /);
+  const narrow = (): string => {
+    const { status, stderr } = cluster.outcome(["service", "update", "--label-add", CLOSED, "web"]);
+    return `${status} ${oneLine(stderr)}`;
+  };
+  t.regex(narrow(), /^1 .*the new restrictions of web are stored, but node host2 may still apply the earlier ones/s);
+  t.false(answers(cluster, OFFICE)[0]);
   await cluster.startDaemon("host2");
+  t.regex(narrow(), /^0 /);
+  t.deepEqual(answers(cluster, OFFICE), [false, false, false]);
+  update(`allow-from=${OFFICE}`);
   await cluster.stopDaemon("host1", "SIGKILL");
   t.deepEqual(answers(cluster, STRANGER), [false, false, false]);
   await cluster.startDaemon("host1");

@@ -57,7 +57,8 @@ test("a node whose daemon is stopped serves each port and route, until that one 
 
   const widened = `${lan}:${WIDENED},192.0.2.0/24:${WIDENED}`;
   tsctl(`service update --detach --label-add tswarm.allow-from=${widened},192.0.2.0/24:${NARROWED} web`);
-  tsctl("service update --detach --label-add tswarm.http.allow=192.0.2.0/24 admin");
+  const narrowRoute = (): string => tsctl("service update --label-add tswarm.http.allow=192.0.2.0/24 admin");
+  t.throws(narrowRoute, { message: new RegExp(`node\\s+${stopped}\\s+may\\s+still`) });
   await cluster.until("the narrowed port and route are closed", () => !answers(NARROWED) && !answers(80, "admin"));
   t.true(answers(80, "web"));
 
@@ -73,4 +74,13 @@ test("a node whose daemon is stopped serves each port and route, until that one 
 
   await cluster.startDaemon(stopped);
   await cluster.until("the port answers again", () => answers(NARROWED));
+  t.notThrows(narrowRoute);
+  t.false(answers(80, "admin"));
+
+  await cluster.powerOff(stopped);
+  await cluster.until("the node is down again", isDown);
+  t.notThrows(
+    () => tsctl("service update --label-add tswarm.allow-from=none web"),
+    "a host that is off answers nobody",
+  );
 });

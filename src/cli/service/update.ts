@@ -1,9 +1,9 @@
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { changedList } from "../../model/network/allow-list-labels.js";
 import type { Connection } from "../../operations/connection.js";
 import { findService, serviceName } from "../../operations/objects.js";
 import { changeService, rollBackService } from "../../operations/services/change-service.js";
+import { confirmAccess, servicesToConfirm } from "../../operations/services/confirm-access.js";
 import { addBudgetFlag, applyBudgetFlag } from "../budget-flag.js";
 import { checkAlgorithmSupport } from "../cluster/load-balancer.js";
 import type { CommandDefinition } from "../command-maker.js";
@@ -13,7 +13,6 @@ import { FlagReader } from "../flag-reader.js";
 import type { Action, Invocation } from "../invocation.js";
 import { warnOfUpdate } from "../member-warnings.js";
 import { printChanged } from "../render/list.js";
-import { confirmLists } from "./confirm-lists.js";
 import { findForUpdate } from "./find-references.js";
 import { resolveFor, warnOfImages } from "./image-warnings.js";
 import { readNewCommand, refuseImageAsArgument } from "./misplaced-image.js";
@@ -61,7 +60,7 @@ export const updateService: Action = async (invocation) => {
   printChanged(invocation, [changed], "name");
   await warnOfPorts(invocation, connection, after, service.spec, said);
   if (waiting.detach) return detachFrom(invocation, connection, [changed]);
-  if (!after || changedList(service.spec, after)) await confirmLists(connection, service);
+  await confirmChange(invocation, connection, service, after);
   const needsAllReplicas = invocation.flags.replicas !== undefined;
   const awaited = { ...changed, rollbackWanted: !isChange, needsAllReplicas };
   return waitForService(invocation, connection, awaited, waiting);
@@ -99,9 +98,21 @@ export const rollBackServiceCommand: Action = async (invocation) => {
   const changed = { id: service.id, name: serviceName(service) };
   printChanged(invocation, [changed], "name");
   if (waiting.detach) return detachFrom(invocation, connection, [changed]);
-  await confirmLists(connection, service);
+  await confirmChange(invocation, connection, service);
   return waitForService(invocation, connection, { ...changed, rollbackWanted: true }, waiting);
 };
+
+/** @param after absent if the leader has chosen the specification @throws ClientError */
+async function confirmChange(
+  { terminal, flags }: Invocation,
+  connection: Connection,
+  before: Service,
+  after?: ServiceSpec,
+): Promise<void> {
+  const spec = after ?? (await findService(connection, before.id)).spec;
+  const onWait = flags.quiet ? undefined : (line: string) => terminal.writeError(`${line}\n`);
+  await confirmAccess(connection, servicesToConfirm([{ before, spec }]), onWait);
+}
 
 function rollBack(invocation: Invocation, connection: Connection, service: Service): Promise<void> {
   return withRollbackWarnings(invocation, connection, service, service.previousSpec, () =>

@@ -6,7 +6,7 @@ import type { RecordEdits } from "../../model/stacks/stack-record.js";
 import type { Connection } from "../../operations/connection.js";
 import { ClientError, unlessFailed } from "../../operations/failure.js";
 import { checkLevel, raiseLevel } from "../../operations/levels.js";
-import { watchLists } from "../../operations/warnings/unconfirmed-lists.js";
+import { confirmAccess, servicesToConfirm } from "../../operations/services/confirm-access.js";
 import { addressWarnings } from "../../rollout/checks/check-changes.js";
 import { remove } from "../../rollout/clean-up.js";
 import { type DeploymentSettings, deploymentOfFiles } from "../../rollout/plan/deployment-plan.js";
@@ -166,7 +166,6 @@ export async function deployLoaded(
       ...basis.planWith([checkout.edits, ...edits]),
       deployedVariables,
     };
-    const unconfirmedLists = await watchLists(connection, deployment.detach ? [] : deployment.services);
     const outcome = await aroundRollout(
       () => carryOut(invocation, connection, deployment, display),
       display,
@@ -180,7 +179,13 @@ export async function deployLoaded(
     const lost = await schemaLossWarnings(connection, plan.stack);
     // --strict does not count this: the schema migration may concern other data, or may have been repeated by hand.
     printWarnings(given.terminal, lost);
-    printWarnings(given.terminal, await unconfirmedLists());
+    // The submitted plan leaves out the previous specifications.
+    const writes = deployment.services.map(({ before, spec }) => ({
+      before: live.services.find(({ id }) => id === before?.id),
+      spec,
+    }));
+    if (!deployment.detach && !isImagesOnly)
+      await confirmAccess(connection, servicesToConfirm(writes), (line) => display.tell(line));
     display.conclude(summary(plan.stack, display, deployment.detach, isImagesOnly, lost.length > 0));
     await reportAddresses(given, connection, plan.stack, beganMs);
     checkStrict("the stack was deployed");

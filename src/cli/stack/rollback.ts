@@ -3,8 +3,8 @@
 import { ServiceRollback_Action as RollbackAction } from "../../api/generated/tswarm/v1/releases.js";
 import { changesServices } from "../../model/stacks/deployments.js";
 import { refuseHeld } from "../../operations/recovery.js";
+import { confirmAccess, narrowedServices } from "../../operations/services/confirm-access.js";
 import { removalNotes } from "../../operations/volumes/left-by-removal.js";
-import { watchLists } from "../../operations/warnings/unconfirmed-lists.js";
 import { Refusal } from "../../rollout/checks/refusal.js";
 import {
   budgetWarnings,
@@ -69,10 +69,10 @@ const rollBack: Action = async (invocation) => {
     if (flags.isSet("--dry-run")) return ExitCode.success;
     if (hasChanges) await confirm(invocation);
     const beganMs = invocation.terminal.now();
-    const unconfirmedLists = await watchLists(connection, settings.detach ? [] : deployment.services);
     const outcome = await carryOut(invocation, connection, deployment, display);
     if (outcome !== ExitCode.success) return outcome;
-    printWarnings(invocation.terminal, await unconfirmedLists());
+    if (!settings.detach)
+      await confirmAccess(connection, narrowedServices(deployment.services), (line) => display.tell(line));
     const done = `${hasChanges ? "" : "nothing to change: "}the stack ${stack} runs release ${wanted}`;
     display.conclude(settings.detach ? `not waiting: "tsctl stack ps ${stack}" shows the progress` : done);
     await reportAddresses(invocation, connection, stack, beganMs);

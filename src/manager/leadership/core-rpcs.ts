@@ -41,7 +41,7 @@ export const CORE_RPCS: readonly Rpc<LeaderServices>[] = [
   {
     definition: InspectorService,
     callers: "users",
-    reads: ["observe", "traffic"],
+    reads: ["observe", "traffic", "listUnconfirmed"],
     purpose: "inspecting the data plane",
     onLeader: ({ inspector }) => inspector,
   },

@@ -4,6 +4,7 @@ import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import {
   InspectorService,
+  type ListUnconfirmedRequest,
   type NodeObservation,
   type ObserveRequest,
   type ObserveResponse,
@@ -19,6 +20,7 @@ import { unary } from "../../rpc/server-call.js";
 import type { Store } from "../../store/store.js";
 import type { LinkService } from "./link-service.js";
 import { TrafficSurvey } from "./traffic-survey.js";
+import { unconfirmedAccess } from "./unconfirmed-access.js";
 
 /** How long a node has to answer by default. The user waits for the slowest node, so a hung one must not delay the result for long. */
 const OBSERVE_TIMEOUT_MS = 5000;
@@ -40,7 +42,11 @@ export class Inspector {
     const observe = unary((request: ObserveRequest) => this.observe(request), this.#log);
     const survey = new TrafficSurvey(this.#store, this.#links);
     const traffic = unary((request: TrafficRequest) => survey.ask(request), this.#log);
-    return partialService(InspectorService, { observe, traffic }, this.#log);
+    const listUnconfirmed = unary(
+      ({ serviceIds }: ListUnconfirmedRequest) => unconfirmedAccess(this.#store, this.#links, serviceIds),
+      this.#log,
+    );
+    return partialService(InspectorService, { observe, traffic, listUnconfirmed }, this.#log);
   }
 
   /** Asks every node; each answer is the node's state, or the reason why there is none. */

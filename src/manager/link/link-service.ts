@@ -169,6 +169,21 @@ export class LinkService {
     return this.#links.has(nodeId);
   }
 
+  /** Whether a node may still answer clients. One that is down keeps its rows for as long as its host answers probes. */
+  mayAnswer(nodeId: string): boolean {
+    return this.#machine.expected.has(nodeId) || this.#machine.rows.endpointsOfNode(nodeId).length > 0;
+  }
+
+  /** Whether a node may admit clients to a service's ports in the mesh, or to its routes, by earlier rules. */
+  hasMissedLimits(nodeId: string, serviceId: string): boolean {
+    return this.#refused?.hasMissed(nodeId, serviceId) ?? true;
+  }
+
+  /** Sends the changes that have been collected, without the usual delay. */
+  flush(): void {
+    if (!this.#stopReason) this.#send();
+  }
+
   /** Removes what is left of a node that is down, because its host answers no probes. */
   hostSilent(nodeId: string): void {
     if (this.#downNodes.release(nodeId)) this.#machine.nodeGone(nodeId);

@@ -22,6 +22,8 @@ export interface RouteAccess {
   followAccess(onChange: () => void): void;
   /** Whether a linked node has confirmed the present routes, or runs no proxy. */
   isCurrent(nodeId: string): boolean;
+  /** Whether a proxy may be running on a node. */
+  mayServe(nodeId: string): boolean;
 }
 
 export interface RefusedGatewaysOptions {
@@ -95,6 +97,11 @@ export class RefusedGateways {
   /** Records that a node has applied the rows up to a revision. */
   applied(nodeId: string, revision: number): void {
     if (this.#limits.confirmRows(nodeId, revision)) this.#saveSoon();
+  }
+
+  hasMissed(nodeId: string, serviceId: string): boolean {
+    const { ports, hasRoutes } = this.#limits.missedBy(nodeId, serviceId);
+    return ports.length > 0 || (hasRoutes && this.#options.routes!.mayServe(nodeId));
   }
 
   /** Follows the routes, and the nodes that are down and whose gateways are in the relay. */

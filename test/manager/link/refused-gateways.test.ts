@@ -41,7 +41,12 @@ class World {
 
   elect(): void {
     this.leader?.stop();
-    const routes = { accessDigests: () => this.digests, followAccess: () => {}, isCurrent: () => true };
+    const routes = {
+      accessDigests: () => this.digests,
+      mayServe: () => true,
+      followAccess: () => {},
+      isCurrent: () => true,
+    };
     const onChange = (id: string) => void this.changed.push(id);
     const options = { store: this.store, log: () => {}, routes, onChange };
     this.leader = this.store.view((read) => new RefusedGateways(read, options));

@@ -15,6 +15,7 @@ import { FailureLogsService } from "../../../src/api/generated/tswarm/v1/failure
 import { HistoryService } from "../../../src/api/generated/tswarm/v1/history.js";
 import { IngressService, IngressSettings } from "../../../src/api/generated/tswarm/v1/ingress.js";
 import { LevelsService } from "../../../src/api/generated/tswarm/v1/levels.js";
+import { InspectorService } from "../../../src/api/generated/tswarm/v1/link.js";
 import { PlannerService } from "../../../src/api/generated/tswarm/v1/planner.js";
 import { ProjectVariablesService } from "../../../src/api/generated/tswarm/v1/project_variables.js";
 import { RecoveriesService } from "../../../src/api/generated/tswarm/v1/recovery.js";
@@ -49,6 +50,7 @@ const METHODS: readonly Method[] = [
   FailureLogsService,
   HistoryService,
   IngressService,
+  InspectorService,
   PlannerService,
   ProjectVariablesService,
   RecoveriesService,

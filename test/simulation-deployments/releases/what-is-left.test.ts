@@ -32,25 +32,6 @@ scenario("a port that refuses connections is a warning, and fails no deployment"
   t.notRegex((await shop.deploy(file)).output, /warning/);
 });
 
-// No simulated host answers an inspection, although each one is ready.
-scenario("every client warns of the nodes that have not confirmed a changed allow list", async (t, shop) => {
-  const allowing = (list: string): File => ({
-    services: { db: labelled({ ...pulled("v1"), ports: ["5432:5432"] }, { "tswarm.allow-from": list }) },
-  });
-  const warning =
-    /the new tswarm.allow-from of shop_db is stored, but may not be enforced on nodes host1, host2, host3 yet/;
-  t.notRegex((await shop.deploy(allowing("10.0.0.0/8"))).output, warning);
-  const narrowed = await shop.deploy(allowing("10.0.0.0/16"), "--strict");
-  t.is(narrowed.status, 0, narrowed.output);
-  t.regex(narrowed.output, warning);
-  t.notRegex((await shop.deploy(allowing("10.0.0.0/16"))).output, warning);
-  t.regex((await shop.tsctl("stack", "rollback", "--yes", "shop")).output, warning);
-  const file = shop.write("docker.yaml", JSON.stringify(allowing("10.0.0.1")));
-  const docker = shop.site.run("docker", ["stack", "deploy", "-c", file, "shop"]);
-  t.is(await docker.status, 0);
-  t.regex(docker.output(), warning);
-});
-
 scenario("a stopped service that has the image of a failed release is named with that release", async (t, shop) => {
   const web = (version: string) => {
     const service = routed(pulled(version), { "tswarm.update.progress-deadline": "10s" });

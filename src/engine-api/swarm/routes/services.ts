@@ -16,7 +16,7 @@ import { SERVICE_FILTERS } from "../../../operations/filters.js";
 import { type Written, writeNewService, writeService } from "../../../operations/image/service-writes.js";
 import { serviceName, servicesRequest } from "../../../operations/objects.js";
 import { Status } from "../../../operations/rpc-status.js";
-import { watchLists } from "../../../operations/warnings/unconfirmed-lists.js";
+import { confirmAccess, narrowedServices } from "../../../operations/services/confirm-access.js";
 import { jsonText } from "../../json.js";
 import { ApiError } from "../../route.js";
 import { isDockerCli, resolveOf } from "../client-look-ups.js";
@@ -130,12 +130,12 @@ export const serviceHandlers: Handlers = {
     const warnings = next ? await warningsOf(cluster, call, { current, spec: next, isRollback }) : null;
     const change = { serviceId: current.id, serviceVersion, spec };
     const named = mayLoseProtection(current.spec, spec) && AS_DOCKER;
-    const unconfirmedLists = await watchLists(connection, [{ before: current, spec: next }]);
     const written = isRollback
       ? await connection.call(ControlService.updateService, { ...change, rollback })
       : await writeService(connection, change, { resolve: resolveOf(call, spec), ...named, ...ofHold });
-    const all = [...(warnings ?? []), ...(await unconfirmedLists())];
-    return { status: 200, body: { Warnings: allWarnings(all.length > 0 ? all : null, written) } };
+    // "docker stack deploy" sends unchanged services too, and an earlier change of those must not keep a repair from passing.
+    await confirmAccess(connection, narrowedServices([{ before: current, spec: next }]));
+    return { status: 200, body: { Warnings: allWarnings(warnings?.length ? warnings : null, written) } };
   },
 
   "DELETE /services/{id}": async (cluster, call) => {

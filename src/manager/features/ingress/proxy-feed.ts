@@ -180,6 +180,12 @@ export class ProxyFeed implements Proxies {
     return this.#machine.progress(nodeId, this.#running.has(nodeId))?.isCurrent ?? false;
   }
 
+  mayServe(nodeId: string): boolean {
+    const progress = this.#machine.progress(nodeId, true);
+    const lacksHaproxy = progress !== undefined && progress.problem !== "" && progress.version === "";
+    return (this.#running.has(nodeId) || this.#stopping.has(nodeId)) && !lacksHaproxy;
+  }
+
   requests(serviceId: string): Requests {
     return this.#machine.requests(serviceId, this.#store.clock.now());
   }

@@ -13,6 +13,7 @@ import { FailureLogsService } from "../../../api/generated/tswarm/v1/failure_log
 import { HistoryService } from "../../../api/generated/tswarm/v1/history.js";
 import { IngressService } from "../../../api/generated/tswarm/v1/ingress.js";
 import { LevelsService } from "../../../api/generated/tswarm/v1/levels.js";
+import { InspectorService } from "../../../api/generated/tswarm/v1/link.js";
 import { type CheckChangesRequest, PlannerService } from "../../../api/generated/tswarm/v1/planner.js";
 import { ProjectVariablesService } from "../../../api/generated/tswarm/v1/project_variables.js";
 import { RecoveriesService, Recovery } from "../../../api/generated/tswarm/v1/recovery.js";
@@ -150,6 +151,9 @@ export const LIMITED_CALLS: ReadonlyMap<string, CallRule> = new Map([
     const ids = [...serviceIds, ...taskIds.map((id) => scope.read.get("task", id)?.serviceId)];
     if (ids.length === 0 || nodeIds.length > 0) throw scope.refusal();
     for (const id of ids) scope.checkShown(id);
+  }),
+  checked(InspectorService.listUnconfirmed, ({ serviceIds }, scope) => {
+    for (const id of serviceIds) scope.checkShown(id);
   }),
   checked(FailureLogsService.get, ({ serviceId }, scope) => scope.checkShown(serviceId)),
   checked(TaskTrafficService.sample, ({ taskIds, refusals }, scope) => {
