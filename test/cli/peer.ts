@@ -35,6 +35,7 @@ import { NodeMembersService } from "../../src/api/generated/tswarm/v1/members.js
 import { NotificationsService } from "../../src/api/generated/tswarm/v1/notifications.js";
 import { CheckChangesResponse, PlannerService } from "../../src/api/generated/tswarm/v1/planner.js";
 import { ProjectVariablesService } from "../../src/api/generated/tswarm/v1/project_variables.js";
+import { RecoveriesService } from "../../src/api/generated/tswarm/v1/recovery.js";
 import { RestoresService } from "../../src/api/generated/tswarm/v1/restores.js";
 import { SchedulesService } from "../../src/api/generated/tswarm/v1/schedules.js";
 import { SilencesService } from "../../src/api/generated/tswarm/v1/silences.js";
@@ -123,6 +124,9 @@ export class Peer {
     // Its methods have the names of those for a node's images.
     server.addService(ClusterImagesService as never, { list: peer.#handler("listClusterImages") } as never);
     server.addService(HistoryService as never, { recordAccess: peer.#handler("recordAccess") } as never);
+    // A wait that outlasts elections would take UNIMPLEMENTED for Docker's leader, and repeat the call for two minutes.
+    const getRecovery = (_call: unknown, answer: sendUnaryData<object>): void => answer(null, {});
+    server.addService(RecoveriesService as never, { getRecovery } as never);
     await listen(server, `unix:${socket}`, selfMadeCredentials());
     return peer;
   }
