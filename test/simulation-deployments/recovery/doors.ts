@@ -5,7 +5,7 @@ import type { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects
 import { PortConfig_PublishMode as PublishMode } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import type { RouteShare } from "../../../src/api/generated/tswarm/v1/ingress.js";
 import { publishingOf, restrictionOf } from "../../../src/model/ports/publish-label.js";
-import { clientAddress, passwordText, portOf } from "./files.js";
+import { clientAddress, EVERYBODY, passwordText, portOf } from "./files.js";
 import type { Container, SimulatedNode } from "./node.js";
 import { NAMES, type Name, type Settings, VISITORS } from "./story.js";
 
@@ -68,7 +68,7 @@ function routes(config: ProxySettings | undefined, serving: ReadonlySet<string>)
 }
 
 function listed(list: string): readonly number[] {
-  return ALL.filter((client) => list.includes(clientAddress(client)));
+  return ALL.filter((client) => list === EVERYBODY || list.includes(clientAddress(client)));
 }
 
 function ownerOf(port: number): Name {

@@ -7,6 +7,7 @@ import { DATA_PATH, IMAGES, passwordLine } from "../application.js";
 import { NAMES, type Name, type Settings } from "./story.js";
 
 export const PATIENCE = ["--timeout", "2m"] as const;
+export const EVERYBODY = "0.0.0.0/0,::/0";
 const ROLLS_BACK = { update_config: { failure_action: "rollback" } };
 const ON_WORKERS = "node.role==worker";
 
@@ -95,10 +96,12 @@ export function serviceDeployment(settings: Settings, present: ServiceSpec | und
 export const ACCESS_LABEL = /^tswarm\.(http\.|allow-from|publish-on)/;
 
 function accessLabels(name: Name, settings: Settings, secret: string): Readonly<Record<string, string>> {
-  const { port, isPortLocal, portClient, hasRoute, routeClient, password } = settings;
+  const { port, isPortLocal, portClient, hasRoute, routeClient, password, data } = settings;
   return {
     ...(port !== "none" && {
       ...(isPortLocal && { "tswarm.publish-on": `127.0.0.1:${portOf(name)}` }),
+      // A database's port is private unless a list opens it.
+      ...(name === "solo" && data !== "none" && { "tswarm.allow-from": EVERYBODY }),
       ...(portClient > 0 && { "tswarm.allow-from": clientAddress(portClient) }),
     }),
     ...(hasRoute && {
