@@ -147,8 +147,9 @@ async function checkWays(t: ExecutionContext, hosts: MeshHosts): Promise<void> {
   };
 
   // These are open without a restriction, so the checks below can fail.
-  await expectOpen(["neighbour", "task to the task"], "all");
-  for (const name of ["neighbour to the ingress sandbox", "neighbour to the task"] as const)
+  await expectOpen(["neighbour", "task to the host"], "all");
+  const closed = ["neighbour to the ingress sandbox", "neighbour to the task", "task to the task"] as const;
+  for (const name of closed)
     t.false((await answers(ways[name], SILENCE_MS)).includes(true), `${name} is closed for every port`);
   await step(["127.0.0.1"], ["loopback"]);
   await step(["10.77.0.0/24", "vpn0"], []);

@@ -145,20 +145,33 @@ kernelTest(
         t.is(await ping(shop, address, 300), "error EPERM", `from a routed task to ${address}`);
       }
 
-      // This task has no rule that holds its packets back, so the others have to refuse them.
       const web = first.sandbox("web1");
-      for (const address of [SHOP, BLOG]) {
-        for (const protocol of ["tcp", "udp"]) t.is(await once(web, protocol, address, 8000), "error ECONNREFUSED");
-        t.is(await ping(web, address, 300), "silent");
+      for (const protocol of ["tcp", "udp"]) {
+        for (const port of [80, 8080]) t.is(await once(web, protocol, BOTH, port), "error ECONNREFUSED");
+        t.regex(await once(web, protocol, second.host.address, 8080), /^web\.\d /, "a node's published port answers");
       }
-      t.is(await ping(web, "10.0.0.2", 20_000), "answered", "the network does carry pings");
-      hosts.run(web, ["ip", "route", "add", BLOG, "via", "10.0.0.2"]);
-      t.is(
-        curl(first, "web1", "--max-time", "0.5", `http://${BLOG}:8000/`),
-        "",
-        "the ingress sandbox does not forward",
-      );
-      t.is(curl(first, "web1", "--max-time", "0.5", "http://10.0.0.2:8080/"), "", "nor does it balance");
+
+      // Like a task that has removed its rules, the network's bridge holds nothing back. So the others have to refuse it.
+      const unruled = networkNamespace(first.nodeId, "ingress");
+      const isAnswered = async (protocol: string, address: string, port: number) =>
+        /^(?:web|shop)/.test((await ask(unruled, protocol, address, port, 1, { patienceMs: 500 })).join());
+      t.is(await ping(unruled, "10.0.0.2", 20_000), "answered", "the network does carry pings");
+      for (const protocol of ["tcp", "udp"]) {
+        t.is(await once(unruled, protocol, SHOP, 8000), "error ECONNREFUSED");
+        for (const port of [80, 8080]) t.false(await isAnswered(protocol, PUBLISHED, port));
+      }
+      t.is(await ping(unruled, SHOP, 300), "silent");
+      t.false(await isAnswered("tcp", "10.0.0.2", 8080), "the ingress sandbox does not balance");
+      hosts.run(unruled, ["ip", "route", "add", SHOP, "via", "10.0.0.2"]);
+      t.false(await isAnswered("tcp", SHOP, 8000), "nor does it forward");
+      hosts.run(unruled, ["ip", "route", "delete", SHOP]);
+
+      // The ingress sandbox of one of Docker's nodes has no return mark either.
+      const place = { address: "10.0.0.4", mac: macFromAddress("10.0.0.4"), tunnelAddress: hosts.client.address };
+      const ofDocker = endpoint({ id: "docker/ingress", nodeId: "docker", networkId: "ingress", ...place });
+      await first.change({ kind: "rows", update: update({ endpoints: [{ ...ofDocker, isDocker: true }] }) });
+      t.regex(await once(unruled, "tcp", PUBLISHED, 8080), /^web\.1 /, "Docker's nodes reach a published port");
+      t.is(await once(web, "tcp", BOTH, 80), "error ECONNREFUSED");
 
       t.is(await ping(shop, hosts.client.address, 20_000), "answered", "a task without networks keeps its way out");
       t.is(await ping(second.sandbox("blog"), hosts.client.address, 300), "unreachable", "an internal one gains none");

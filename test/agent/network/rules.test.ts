@@ -44,6 +44,7 @@ test("a published task translates its port, marks the return path, and rejects o
       ["ingress/allow/tcp", "accept"],
       ["ingress/refuse/tcp", "reject"],
       ["ingress/refuse/udp", "reject"],
+      ["ingress/answers-only", "reject"],
       ["egress/source", "snat"],
     ],
   );

@@ -61,7 +61,7 @@ export function gatewayMarkRule(interfaceName: string): PacketRule {
 export const HAS_RETURN_MARK = { connectionMark: { value: RETURN_FLAG, mask: RETURN_FLAG } } as const;
 
 /** Matches more than new connections, so that a repeated SYN gets its answer if the first one came before the row of its ingress sandbox. */
-const LACKS_RETURN_MARK = { connectionMark: { value: 0, mask: RETURN_FLAG } } as const;
+export const LACKS_RETURN_MARK = { connectionMark: { value: 0, mask: RETURN_FLAG } } as const;
 
 /** Copies the connection's mark to answers. This rule must follow the rules that set the marks. */
 export const RESTORE_MARK: PacketRule = {

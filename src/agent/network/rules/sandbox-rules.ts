@@ -10,6 +10,7 @@ import type { HostReach } from "../wanted/ipv6-egress.js";
 import {
   gatewayMarkRule,
   HAS_RETURN_MARK,
+  LACKS_RETURN_MARK,
   MARK_HANDSHAKE,
   MARK_IPV6_ERRORS,
   meshMarkRules,
@@ -47,6 +48,8 @@ export interface SandboxRulesInput {
   /** The ports of its further routes. */
   readonly otherHttpPorts?: readonly number[];
   readonly gateways: readonly Endpoint[];
+  /** Whether every ingress sandbox gets a return mark, so that a connection without one is a task's. */
+  readonly marksAllGateways?: boolean;
   /** Whether IPv6 clients reach the published ports through the kernel. */
   readonly hasNativePorts?: boolean;
   readonly lanSources?: readonly LanSource[];
@@ -141,8 +144,7 @@ function portRules(input: SandboxRulesInput): PacketRule[] {
       ...directRules({ gateway, address: ingress.address, nodeAddress: directFrom, ports: input.ingressPorts }),
     );
   }
-  rules.push(...onlyPublished(ingress.interfaceName, ingress.address, input));
-  if (input.httpPort !== undefined) rules.push(...isolation(ingress.interfaceName));
+  rules.push(...onlyPublished(ingress.interfaceName, ingress.address, input), answersOnly(ingress.interfaceName));
   if (gateway) {
     rules.push(...hostPortsToIngressAddress(gateway, ingress.address, input.hostPorts));
     // The default route prefers the ingress address, so that UDP answers have it as their source; what leaves through the gateway
@@ -196,7 +198,7 @@ function portTranslation(interfaceName: string, address: string, ports: readonly
     }));
 }
 
-/** Returns the ports that admit the nodes' ingress sandboxes, and no task on the ingress network. */
+/** Returns the ports that admit only connections with a return mark, also where some ingress sandboxes get none. */
 function guardedPorts(input: SandboxRulesInput): readonly TargetPort[] {
   const restricted = input.ingressPorts.filter((port) => isRestricted(port, input));
   return [...restricted, ...httpPorts(input).map((targetPort) => ({ protocol: "tcp" as const, targetPort }))];
@@ -221,6 +223,15 @@ function onlyPublished(interfaceName: string, address: string, input: SandboxRul
       action: { kind: "accept" },
     },
   ];
+  if (input.marksAllGateways && input.ingressPorts.length > 0) {
+    // This is no reject, because a client's SYN may come before the row of its ingress sandbox, and is then repeated.
+    rules.push({
+      key: "ingress/tasks",
+      hook: "input",
+      match: { inInterface: interfaceName, connectionState: ["new"], ...LACKS_RETURN_MARK },
+      action: { kind: "drop" },
+    });
+  }
   for (const protocol of ["tcp", "udp", "sctp"] as const) {
     const isMoved = protocol === "udp" && input.lanSources?.length;
     const add = (name: string, ports: readonly TargetPort[], match: PacketMatch, kind: "accept" | "drop") => {
@@ -255,20 +266,25 @@ function onlyPublished(interfaceName: string, address: string, input: SandboxRul
       action: { kind: "reject" },
     });
   }
+  // A routed task is on the ingress network for the proxies alone.
+  if (input.httpPort !== undefined) {
+    rules.push({ key: "ingress/closed", hook: "input", match: { inInterface: interfaceName }, action: { kind: "drop" } });
+  }
   return rules;
 }
 
-/** A routed task is on the ingress network for the proxies alone: nothing else reaches it there, and it only answers. */
-function isolation(interfaceName: string): PacketRule[] {
-  return [
-    { key: "ingress/closed", hook: "input", match: { inInterface: interfaceName }, action: { kind: "drop" } },
-    {
-      key: "ingress/answers-only",
-      hook: "output",
-      match: { outInterface: interfaceName, connectionState: ["new"] },
-      action: { kind: "reject" },
-    },
-  ];
+/**
+ * A task opens no connection on the ingress network, as in Docker, whose tasks would accept it. Only the first packet
+ * of a connection passes the stage "nat", so the rule costs answers nothing.
+ */
+function answersOnly(interfaceName: string): PacketRule {
+  return {
+    key: "ingress/answers-only",
+    hook: "output",
+    stage: "nat",
+    match: { outInterface: interfaceName, connectionState: ["new"] },
+    action: { kind: "reject" },
+  };
 }
 
 /**

@@ -256,6 +256,8 @@ function taskSandbox(task: LocalTask, state: NodeNetworkState, rows: RowTable): 
   const meshRoutes = ingress ? returnRoutes(gateways, ingress.facts.subnet, names.overlays[0]!) : [];
   const isCalledByHost = gatewayPrefix !== undefined && (task.hostPorts.length > 0 || takesDirect(task, state));
   const hostRoutes = isCalledByHost ? [gatewayRoute(state, names)] : [];
+  // A task that administers its sandbox could take the MAC address of an ingress sandbox.
+  const guardedId = task.administersNetwork ? ingress?.facts.id : task.http?.networkId;
   const linksOfIpv4 = [
     ...names.overlays.filter((_, at) => !ipv6PrefixOf(task.attachments[at]!)),
     (!hasGateway6 && names.gateway) || [],
@@ -273,7 +275,7 @@ function taskSandbox(task: LocalTask, state: NodeNetworkState, rows: RowTable): 
     id: task.id,
     interfaces: task.attachments.map((attachment, index) => ({
       ...overlayInterface(attachment, names.overlays[index]!, ipv6PrefixOf(attachment)),
-      ...(attachment.networkId === task.http?.networkId && { isGuarded: true }),
+      ...(attachment.networkId === guardedId && { isGuarded: true }),
     })),
     ...(gatewayPrefix === undefined
       ? {}

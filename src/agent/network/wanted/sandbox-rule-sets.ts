@@ -54,6 +54,7 @@ export function taskSandboxRules(
   // Allow lists need nf_tables, as direct paths do.
   const isClosed = task.isConfined || (task.allowTo && !state.hasDirectPaths);
   const row = ingress && rows.services.get(serviceKey({ ...task, networkId: ingress.facts.id }));
+  const gateways = ingress ? ingressGateways(rows.endpointsOf(ingress.facts.id).values()) : [];
   const rules = sandboxRules({
     ...(row?.refused && { refused: { taskId: task.id, gateways: row.refused.gateways } }),
     ...(ingress && {
@@ -82,7 +83,10 @@ export function taskSandboxRules(
     marksSockets: marksSockets(task),
     ...(state.ingress && takesDirect(task, state) && { directFrom: bareAddress(state.ingress.addressPrefix) }),
     ...(task.http && { httpPort: task.http.port, otherHttpPorts: portNumbers(task.http).slice(1) }),
-    gateways: ingress ? ingressGateways(rows.endpointsOf(ingress.facts.id).values()) : [],
+    gateways,
+    // The rows of Docker's nodes do not tell an ingress sandbox from a task.
+    marksAllGateways:
+      gateways.some(({ nodeId }) => nodeId === state.nodeId) && meshKeepsClientAddress(rows, state.ingress),
   });
   const caller = listed && callerOf(listed);
   return caller ? [...rules, ...sandboxDestinationRules(caller, names.gateway!, ingress && names.overlays[0])] : rules;
