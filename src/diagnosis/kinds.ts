@@ -32,6 +32,7 @@ import { discardedSettingProblems } from "./services/discarded-settings.js";
 import { failedHookProblems } from "./services/failed-hooks.js";
 import { frozenProblems } from "./services/frozen-tasks.js";
 import { openDatabaseProblems } from "./services/open-databases.js";
+import { openInternalProblems } from "./services/open-internal-networks.js";
 import { memoryKillProblem, rollbackProblem } from "./services/past-failures.js";
 import { pullProblems } from "./services/pull-problems.js";
 import { restoredScheduleProblem } from "./services/schedule-problems.js";
@@ -105,6 +106,7 @@ export const KINDS = table({
   rehearsal: { inCluster: rehearsalProblem },
   "ignored-label": { inCluster: objectLabelProblems, inService: serviceLabelProblems },
   "database-open": { inCluster: openDatabaseProblems },
+  "internal-open": { inCluster: openInternalProblems },
   "anonymous-data": { inService: anonymousProblem },
   "directory-untied": { inService: untiedDirectoryProblem },
   "replica-started-empty": { inService: keptVolumeProblem },

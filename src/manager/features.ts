@@ -17,12 +17,13 @@ import { LOCAL_VIEW } from "./features/monitoring/local-view/feature.js";
 import { NOTIFICATIONS } from "./features/monitoring/notifications/feature.js";
 import { SILENCING } from "./features/monitoring/notifications/silences.js";
 import { ALLOW_LISTS } from "./features/networks/allow-lists/feature.js";
-import { ATTACHABLE_NETWORKS } from "./features/networks/attachable/feature.js";
 import { DEFAULT_ENCRYPTION } from "./features/networks/default-encryption/feature.js";
 import { INTERNAL_DNS } from "./features/networks/internal-dns/feature.js";
+import { INTERNAL_WITH_PORTS } from "./features/networks/internal-services/feature.js";
 import { IPV6_EGRESS } from "./features/networks/ipv6-egress/feature.js";
 import { LOAD_BALANCING } from "./features/networks/load-balancing/feature.js";
 import { NATIVE_IPV6 } from "./features/networks/native-ipv6/feature.js";
+import { NETWORK_CHANGES } from "./features/networks/network-changes/feature.js";
 import { PUBLISH_ADDRESSES } from "./features/networks/publish-addresses/feature.js";
 import { SHARED_ADDRESSES } from "./features/networks/shared-addresses/feature.js";
 import { COMPOSE_MEANING } from "./features/stacks/compose-meaning/feature.js";
@@ -60,7 +61,8 @@ export const FEATURES: Features = combineFeatures([
   IPV6_EGRESS,
   INTERNAL_DNS,
   DEFAULT_ENCRYPTION,
-  ATTACHABLE_NETWORKS,
+  INTERNAL_WITH_PORTS,
+  NETWORK_CHANGES,
   PUBLISH_ADDRESSES,
   ALLOW_LISTS,
   NATIVE_IPV6,

@@ -1,5 +1,6 @@
 /** Removes objects that a stack does not need any more, after a deployment and when the whole stack is removed. */
 import { ControlService } from "../api/generated/docker/swarmkit/v1/control.js";
+import { isRetired } from "../model/network/replaced-networks.js";
 import { isArchiveSecret } from "../model/stacks/project-files.js";
 import { refusalOf } from "../model/status/sentence-facts.js";
 import { type Connection, RpcError } from "../operations/connection.js";
@@ -11,7 +12,7 @@ import { type Payload, payloadsInUse, versionsOf } from "./plan/payload-versions
 import type { StackObject, StackPlan } from "./plan/plan.js";
 
 /**
- * Lists the secrets and configs that newer contents have replaced.
+ * Lists the secrets, configs and networks that newer ones have replaced.
  * @param isAll whether networks, secrets and configs that are not in the file any more count, too
  */
 export function obsoleteObjects(
@@ -25,7 +26,12 @@ export function obsoleteObjects(
       .filter((one) => nameOf(one) !== name)
       .map((one) => ({ kind, id: one.id, name: nameOf(one) }));
   });
-  return [...earlier, ...plan.orphans.filter((one) => (isAll ? one.kind !== "service" : isArchiveSecret(one)))];
+  return [...earlier, ...plan.orphans.filter((one) => (isAll ? one.kind !== "service" : isLeftOver(one)))];
+}
+
+/** Returns whether an object that no file names is the deployments' own, so that it goes without being asked for. */
+export function isLeftOver(object: StackObject): boolean {
+  return isArchiveSecret(object) || (object.kind === "network" && isRetired(object));
 }
 
 /** Leaves out what a service uses, and what a rollback of a service or of the stack would need. */

@@ -72,5 +72,14 @@ test.serial("after a takeover, services stay with their host, and containers can
     t.regex(await shop.up("--strict"), /nothing to change/);
     t.is(shop.tasks(), tasks);
     await compose.docker("compose down");
+
+    // A changed network is replaced, and containers find the new one by the old name.
+    const hasWayOut = () => /^default /m.test(cluster.control(["exec", "shop_hub", "ip", "route"]));
+    for (const internal of [true, false]) {
+      shop.write({ services, networks: { default: { attachable: true, internal } } });
+      t.regex(await shop.up(), /replace network shop_default/);
+      t.is(hasWayOut(), !internal);
+      await callHub(t, cluster, "host1", "shop_default");
+    }
   }),
 );

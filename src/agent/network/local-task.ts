@@ -12,6 +12,7 @@ import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import { ISOLATED_LABEL, taskName } from "../../model/labels/task-label.js";
 import { bareAddress, canonicalPrefix, withPrefixLength } from "../../model/network/address.js";
 import { hasClosedDns } from "../../model/network/internal-dns.js";
+import { answersOnly } from "../../model/network/internal-tasks.js";
 import { type Ipv6Egress, ipv6EgressOf } from "../../model/network/ipv6-egress.js";
 import { lanNetworksOf } from "../../model/network/lan-networks.js";
 import { meshAddress6 } from "../../model/network/mesh-address.js";
@@ -99,6 +100,8 @@ export interface LocalTask extends TaskLists {
   readonly ipv6Egress?: Ipv6Egress;
   /** Whether it is a task of a rehearsal that only answers the outside. */
   readonly isConfined?: boolean;
+  /** Whether its own networks are all internal, so that it has its gateway only for its published ports. */
+  readonly answersOnly?: boolean;
   /** Whether the task has the right to change the links, routes and firewall of its sandbox. */
   readonly administersNetwork?: boolean;
   /** Whether such a task's sandbox is complete, so that the agent keeps only its own objects there from now on. */
@@ -198,6 +201,7 @@ export function readTask(
       ...(stack && { stack }),
       ...(ipv6Egress && { ipv6Egress }),
       ...(isConfined(task) && { isConfined: true }),
+      ...(answersOnly(task) && { answersOnly: true }),
       hostname: hostname || defaultHostname,
       ...(dns.nameservers.length > 0 && { nameServers: dns.nameservers }),
       ...(dns.search.length > 0 && { searchDomains: dns.search }),

@@ -123,8 +123,8 @@ export class TaskSandboxes {
     const networks = this.networksOf(task);
     const [ownAddress] = this.#ownAddresses(task);
     const { namespacePath } = this.#options;
-    const hasWayOut =
-      task.shared?.hasGateway || task.lan?.hasGateway || hasExternalAccess(task, this.#records.networks.all);
+    const leavesByHost = !task.answersOnly && hasExternalAccess(task, this.#records.networks.all);
+    const hasWayOut = task.shared?.hasGateway || task.lan?.hasGateway || leavesByHost;
     return { task: { ...task, ownAddress, hasWayOut }, namespacePath: namespacePath(task.id), networks };
   }
 

@@ -26,12 +26,13 @@ import { printWarnings } from "../render/warnings.js";
 import { markAnswers } from "../short-help.js";
 import { reportAddresses } from "./addresses/report.js";
 import type { EarlierBuilds } from "./build.js";
+import { refuseIgnoredAccess } from "./changed-networks.js";
 import { composeWarnings } from "./compose-warnings.js";
 import { StackDisplay } from "./display.js";
 import { ENDING_HOLDS, NO_UNDO, refuseHeldImages, settleHolds } from "./holds.js";
 import { type LoadedStack, planStack, readResolve } from "./load.js";
 import type { PlanBasis } from "./plan-basis.js";
-import { driftLines, pauseLines, planSummary, rightsLines, upToDateText } from "./plan-text.js";
+import { driftLines, pauseLines, planSummary, replacementLines, rightsLines, upToDateText } from "./plan-text.js";
 import { addMessageFlag, originOf, type ReleaseSource, readSource } from "./release-origin.js";
 import { carryOut, type DeploymentOutcome, leftoversText, readSettings, withCurrentPlan } from "./run-deployment.js";
 import { watchWarnings } from "./strict.js";
@@ -124,6 +125,7 @@ export async function deployLoaded(
   return withCurrentPlan(stack.name, display, async () => {
     await basis.check();
     const { plan, live, guesses } = await planStack(invocation, connection, stack, built, (...planned) => {
+      refuseIgnoredAccess(planned[0]);
       if (!flags.isSet("--allow-privileges")) refusePrivileges(newRights(...planned));
     });
     const rights = newRights(plan, live);
@@ -152,6 +154,7 @@ export async function deployLoaded(
     // Without a wait, the list of changes follows at once.
     const planned = settings.detach ? undefined : planSummary(plan, prunes);
     if (planned) display.tell(planned);
+    for (const line of replacementLines(plan)) display.tell(line);
     await prepare(connection, plan, display, rollsBack);
     await endOtherHolds?.();
     const origin = originOf(plan, source, built !== undefined);
@@ -186,7 +189,7 @@ export async function deployLoaded(
     }));
     if (!deployment.detach && !isImagesOnly)
       await confirmAccess(connection, servicesToConfirm(writes), (line) => display.tell(line));
-    display.conclude(summary(plan.stack, display, deployment.detach, isImagesOnly, lost.length > 0));
+    display.conclude(summary(plan, display, deployment.detach, isImagesOnly, lost.length > 0));
     await reportAddresses(given, connection, plan.stack, beganMs);
     checkStrict("the stack was deployed");
     return outcome;
@@ -223,12 +226,13 @@ function refusePrivileges(rights: readonly NewRight[]): void {
 }
 
 function summary(
-  stack: string,
+  { stack, drift }: StackPlan,
   { changes }: StackDisplay,
   isDetached: boolean,
   isImagesOnly: boolean,
   lostSchemaMigration: boolean,
 ): string {
+  if (changes.length === 0 && drift.length > 0) return "nothing was changed";
   if (changes.length === 0) return upToDateText(stack, isImagesOnly, lostSchemaMigration);
   return isDetached ? `not waiting: "tsctl stack ps ${stack}" shows the progress` : `the stack ${stack} has converged`;
 }

@@ -1,9 +1,8 @@
 /** Implements `tsctl stack diff STACK`, which changes nothing. */
 
-import { isArchiveSecret } from "../../model/stacks/project-files.js";
 import type { Connection } from "../../operations/connection.js";
 import { readStackRecord } from "../../operations/stack-record.js";
-import { withoutReleased } from "../../rollout/clean-up.js";
+import { isLeftOver, withoutReleased } from "../../rollout/clean-up.js";
 import { changesAnything, type StackPlan } from "../../rollout/plan/plan.js";
 import { newRights } from "../../stacks/deploy/new-rights.js";
 import type { CommandDefinition } from "../command-maker.js";
@@ -49,7 +48,7 @@ export async function showDifferences(
   const isPruned = flags.isSet("--prune");
   const planned = await planStack(invocation, connection, stack);
   const { live, warnings } = planned;
-  const listed = planned.plan.orphans.filter((one) => !isArchiveSecret(one));
+  const listed = planned.plan.orphans.filter((one) => !isLeftOver(one));
   const plan = { ...planned.plan, orphans: await withoutReleased(connection, stack.name, listed) };
   const lost = await schemaLossWarnings(connection, plan.stack);
   const guesses = [

@@ -9,10 +9,10 @@ import type { ClusterImage } from "../../api/generated/tswarm/v1/cluster_images.
 import type { PlannedPins } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { APPLY_FLAG } from "../../model/stacks/ignored-by-docker.js";
 import { EMPTY_VOLUMES_FLAG } from "../../model/stacks/releases.js";
-import { canMakeAttachable } from "../../operations/attachable-networks.js";
 import type { Connection } from "../../operations/connection.js";
 import { previewImages } from "../../operations/image/service-writes.js";
 import { findByNames } from "../../operations/image/short-names.js";
+import { canMakeAttachable } from "../../operations/network-changes.js";
 import { checkPastedLabels } from "../../rollout/checks/check-labels.js";
 import type { PlanWarning } from "../../rollout/checks/check-volumes.js";
 import { runPlanChecks } from "../../rollout/checks/plan-checks.js";
@@ -42,6 +42,7 @@ import { printNotes } from "../render/notes.js";
 import { printWarnings } from "../render/warnings.js";
 import { checkOptions } from "../service/volume-warnings.js";
 import { oneOf } from "../values/amount.js";
+import { readReplacement, withReplacement } from "./changed-networks.js";
 import { checkStackFeatures } from "./features.js";
 import { checkStackName, filesWithInput, readLimited, readOrRefuse } from "./files.js";
 import { missingExternalVolumes } from "./volumes.js";
@@ -55,6 +56,8 @@ export interface LoadedStack extends Stack {
   readonly takeLive?: () => LiveObjects | undefined;
   /** With --images-only, makes the services from those of the cluster. Until then, the stack has none. */
   readonly basedOn?: (services: readonly Service[]) => Stack;
+  /** Set by a command that replaces no network. */
+  readonly keepsNetworks?: boolean;
   /** What is pinned only after all checks have passed. */
   readonly pins?: PlannedPins;
   /** Changes the services once their images are known. @returns the specifications by the names in the file */
@@ -175,7 +178,7 @@ export function addStackImageFlags(command: Command, of: "deploy" | "diff"): voi
   command.option("--resolve-image <when>", "Resolve image digests: always, changed or never (default: always)");
   command.option(
     APPLY_FLAG,
-    "Apply Compose keys that earlier deployments ignored, such as shm_size and network_mode, to existing services",
+    "Apply Compose keys that earlier deployments ignored, such as shm_size and network_mode, to existing services and networks",
   );
   if (of === "deploy") command.option("--with-registry-auth", "Send registry credentials to the nodes");
 }
@@ -200,7 +203,9 @@ export async function planStack(
 ): Promise<PlannedStack> {
   const { terminal, settings } = invocation;
   const flags = new FlagReader(invocation.flags);
-  const { stack: loaded, live } = await readLiveStack(connection, given);
+  const { stack: loaded, live: present } = await readLiveStack(connection, given);
+  const replacement = await readReplacement(connection, flags, loaded, present);
+  const { live } = replacement;
   const kept = await findByNames(connection, imageNames(loaded));
   const { request } = loaded;
   const keepsIgnoring = request && !flags.isSet(APPLY_FLAG) && loaded.services.some(({ newKeys }) => newKeys);
@@ -235,7 +240,11 @@ export async function planStack(
     connection,
     amended?.size ? planWith(new Map([...images.specs, ...amended])) : draft,
   );
-  const { plan, warnings: ofClashes } = withHandovers(changes, live, flags.isSet("--prune"));
+  const { plan, warnings: ofClashes } = withHandovers(
+    withReplacement(changes, replacement),
+    live,
+    flags.isSet("--prune"),
+  );
   const checked = await runPlanChecks(connection, plan, live, {
     ...checkOptions(invocation),
     pins: given.pins,

@@ -1,6 +1,8 @@
 /** Describes the plan of a deployment for people and for programs. */
 import { isPausedByStep } from "../../model/hooks/pre-start.js";
+import { RENAME_ADVICE } from "../../model/network/replaced-networks.js";
 import { hasSchedule, isScheduled } from "../../model/schedules/labels.js";
+import { APPLY_FLAG } from "../../model/stacks/ignored-by-docker.js";
 import {
   FILE_EDITS_LABEL,
   isArchiveSecret,
@@ -10,6 +12,7 @@ import {
 import { firstFew } from "../../model/text/format.js";
 import { keepsPause, resumedText, resumes } from "../../operations/jobs/pause-label.js";
 import { handoverText } from "../../rollout/plan/handover-plan.js";
+import type { NetworkDrift } from "../../rollout/plan/network-drift.js";
 import type { ServicePlan, StackPlan } from "../../rollout/plan/plan.js";
 import { type FieldChange, replacesTasks } from "../../rollout/plan/service-change.js";
 import { type NewRight, rightsTexts } from "../../stacks/deploy/new-rights.js";
@@ -22,13 +25,35 @@ export function upToDateText(stack: string, isImagesOnly: boolean, lostSchemaMig
   return `nothing to change: ${isImagesOnly ? `the images of the stack ${stack} are` : `the stack ${stack} is`} up to date`;
 }
 
-/** Returns a line for each option of a network that the cluster cannot change. */
-export function driftLines({ drift, stack }: StackPlan): readonly string[] {
-  return drift.map(({ network, option, inCluster, inFile, needsUpgrade }) => {
-    const remedy = needsUpgrade
-      ? "deploy again once the managers run tswarm instead of Docker"
-      : `an existing network cannot be changed; to get a new network with this setting, give the network a different "name:" in the Compose file (see docs/larger-networks.md); to keep the name instead, remove the stack with "tsctl stack rm ${stack}", and deploy again`;
-    return `network ${network} is not changed: its setting "${option}" is ${inCluster} in the cluster, but ${inFile} in the Compose file; ${remedy}`;
+/** Returns a line for each option of a network that the deployment does not change. */
+export function driftLines({ drift }: StackPlan): readonly string[] {
+  return drift.map(driftText);
+}
+
+export function driftText(drift: NetworkDrift): string {
+  const { network, option, inCluster, inFile } = drift;
+  return `network ${network} is not changed: its setting "${option}" is ${inCluster} in the cluster, but ${inFile} in the Compose file; ${driftRemedy(drift)}`;
+}
+
+function driftRemedy({ needsUpgrade, obstacle }: NetworkDrift): string {
+  if (needsUpgrade) return "deploy again once the managers run tswarm instead of Docker";
+  switch (obstacle?.kind) {
+    case "services":
+      return `a new network would separate the stack from ${firstFew(obstacle.services, MAX_PLANNED_NAMES)}, which this deployment does not update; deploy all services of the stack, and take other services off the network first`;
+    case "subnet":
+      return `a new network cannot have the subnet ${obstacle.subnet} beside the old one; change or remove the subnet in the Compose file`;
+    case "driver":
+      return RENAME_ADVICE;
+    default:
+      return `to replace the network and the tasks on it, deploy with ${APPLY_FLAG}`;
+  }
+}
+
+/** Returns a line for each network that the deployment replaces. */
+export function replacementLines({ replaced = [] }: StackPlan): readonly string[] {
+  return replaced.map(({ name, drift }) => {
+    const changes = drift.map(({ option, inFile }) => `"${option}" becomes ${inFile}`).join(" and ");
+    return `replace network ${name}, because ${changes}; new tasks cannot reach old ones on it until the deployment ends`;
   });
 }
 
@@ -63,6 +88,7 @@ function startsNoRun({ live, wanted }: ServicePlan): boolean {
 /** Describes the plan, a line for each object and below it one for each field. @param isPruned whether what is not in the file is removed */
 export function planText(plan: StackPlan, isPruned: boolean): string {
   const lines = [
+    ...replacementLines(plan),
     ...plan.networks.map(({ annotations }) => `create network ${annotations?.name}`),
     ...(plan.attachable ?? []).map(({ name }) => `update network ${name}: it becomes attachable`),
     ...plan.payloads.flatMap(({ kind, name, fileName, action, earlier }) => {

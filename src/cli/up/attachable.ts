@@ -1,6 +1,6 @@
 /** The stage of `tsctl up` that gives attachable networks to a project with Docker's socket. */
 
-import { canMakeAttachable } from "../../operations/attachable-networks.js";
+import { canMakeAttachable } from "../../operations/network-changes.js";
 import type { Stack } from "../../rollout/stack.js";
 import { shortList } from "../../stacks/compose/warnings.js";
 import { planAttachable } from "../../stacks/project/attachable.js";

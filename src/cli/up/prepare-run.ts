@@ -120,7 +120,7 @@ class OneOffRun {
     const display = new StackDisplay(invocation, flags.isSet("--quiet"));
     return withCurrentPlan(stack.name, display, async () => {
       await basis.check();
-      const { plan, live } = await planStack(invocation, connection, stack, built);
+      const { plan, live } = await planStack(invocation, connection, { ...stack, keepsNetworks: true }, built);
       const own = plan.services.find(({ wanted }) => wanted.name === key)!;
       const written = { ...plan, services: plan.services.filter((one) => one !== own) };
       // A dependency that another client has deployed meanwhile is no longer this command's to write.

@@ -5,6 +5,7 @@
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { RefusalHistory } from "../../api/generated/tswarm/v1/link.js";
 import { ALLOW_FROM_LABEL, type TransportPort } from "../../model/network/allow-lists.js";
+import { answersOnly } from "../../model/network/internal-tasks.js";
 import { PROTOCOLS } from "../../model/ports/ports.js";
 import { serviceNetworks } from "../../model/service-spec.js";
 import { ownerName } from "../../model/sidecars.js";
@@ -139,7 +140,7 @@ function faultsOf({ snapshot, service, nowMs }: ServiceCase, survey: Survey, pee
     overflow(evidence, service),
     withoutWayOut(evidence),
     throughProxy(evidence),
-    ...others.map((call) => failedCall(evidence, call)),
+    ...others.filter((call) => !isKeptInside(call)).map((call) => failedCall(evidence, call)),
     ...pairs.map(([caller, callee]) => (isSeen(caller, callee) ? undefined : pastFailure(evidence, caller, callee))),
     ...unknownNames({ snapshot, service, nowMs }, neighbours),
     // These come last, since a list may be meant to refuse them.
@@ -165,9 +166,15 @@ function overflow({ tasksOf, service }: Evidence, callee: Service): Fault | unde
   };
 }
 
-function withoutWayOut({ snapshot, service, tasksOf }: Evidence): Fault | undefined {
+/** A task with a published port has a route to the outside even on internal networks, so its sandbox refuses such calls. */
+function isKeptInside({ isIncoming, seenBy, to }: Call): boolean {
+  return !isIncoming && answersOnly(seenBy.task) && (to.kind === "node" || to.kind === "outside");
+}
+
+function withoutWayOut({ snapshot, service, calls, tasksOf }: Evidence): Fault | undefined {
   const networks = serviceNetworks(service.spec).flatMap(({ target }) => snapshot.networks.get(target) ?? []);
-  const unrouted = totalOf(tasksOf(service), "unrouted");
+  const refused = calls.filter(isKeptInside).reduce((sum, call) => sum + call.refused + call.unanswered, 0);
+  const unrouted = totalOf(tasksOf(service), "unrouted") + refused;
   if (unrouted === 0 || networks.length === 0 || !networks.every(({ spec }) => spec?.internal)) return undefined;
   return {
     kind: "connection-lost",

@@ -14,6 +14,7 @@ import { httpUse } from "../../model/ingress/http-routes.js";
 import { askedTarget } from "../../model/ingress/http-targets.js";
 import { largerNetworkAdvice } from "../../model/network/address-pressure.js";
 import { withInternalDns } from "../../model/network/internal-dns.js";
+import { asAnsweringOnly } from "../../model/network/internal-tasks.js";
 import { withEgressDecision } from "../../model/network/ipv6-egress.js";
 import { hasLostNetworks, reservedAddresses, withSharedAddress } from "../../model/network/slot-addresses.js";
 import { withPublishLabel } from "../../model/ports/publish-rows.js";
@@ -21,6 +22,7 @@ import { inRehearsal } from "../../model/rehearsal.js";
 import type { Refusal } from "../../model/status/refusal.js";
 import { plainStep, writeReport } from "../../model/status/task-report.js";
 import { type StoreReader, taskSlotKey } from "../../store/tables.js";
+import { staysInternal } from "../internal-services.js";
 import { rehearsalId } from "../state-restore.js";
 import { isOver, isWanted, stateOf, statusAt } from "../task-rules/task-life.js";
 import type { AllocationRules, TakeAddresses } from "./address-allocations.js";
@@ -165,7 +167,11 @@ export function taskRules(context: AllocationContext): AllocationRules<"task"> {
       });
       const cluster = read.all("cluster")[0]?.spec;
       const rehearsal = rehearsalId(read);
-      const decided = (one: Task) => inRehearsal(withInternalDns(withEgressDecision(one, cluster), cluster), rehearsal);
+      const isInternal = service !== undefined && staysInternal(read, service);
+      const decided = (one: Task): Task => {
+        const marked = withEgressDecision(isInternal ? asAnsweringOnly(one) : one, cluster);
+        return inRehearsal(withInternalDns(marked, cluster), rehearsal);
+      };
       return {
         allocation: attachments,
         write: (current) =>

@@ -13,17 +13,21 @@ import type { NetworkSpec } from "../../api/generated/docker/swarmkit/v1/specs.j
 import { NetworkAddressUse } from "../../api/generated/tswarm/v1/address_use.js";
 import { encryptionDefaultOf, withDefaultEncryption } from "../../model/encryption/default-encryption.js";
 import { leavesEncryptionOpen } from "../../model/encryption/network-encryption.js";
+import { stackOf } from "../../model/labels/stack-labels.js";
 import { ADDRESS_USE_TYPE } from "../../model/network/address-use.js";
 import { withDnsMark } from "../../model/network/internal-dns.js";
 import { withEgressMark } from "../../model/network/ipv6-egress.js";
 import { isLanNetwork } from "../../model/network/lan-networks.js";
 import { predefinedNetwork } from "../../model/network/node-local-networks.js";
+import { FOLLOWED_NETWORKS } from "../../model/network/replaced-networks.js";
 import { failedPrecondition, invalidArgument, notFound } from "../../rpc/status-error.js";
 import { newObjectId } from "../../store/object-id.js";
 import { nameKey, type StoreReader } from "../../store/tables.js";
 import { subnetUse } from "../allocator/address-use.js";
 import { publishesOnIngress } from "../allocator/wanted-endpoint.js";
+import { mayBeginAccessDefault } from "../derived-defaults.js";
 import { checkNetworkUnderDocker, dockerManagers } from "../docker-guards/docker-managers.js";
+import { addExtension } from "../resource-records.js";
 import { isOver, isWanted } from "../task-rules/task-life.js";
 import { type ControlContext, controlMethods, type Methods } from "./context.js";
 import { fitsFilters, namedBySpec } from "./filter.js";
@@ -55,6 +59,7 @@ async function createNetwork(
   if (!spec) throw invalidArgument("invalid argument: network spec is missing");
   const id = newObjectId(random);
   await store.update((tx) => {
+    if (stackOf({ spec }) !== undefined && mayBeginAccessDefault(tx)) addExtension(tx, FOLLOWED_NETWORKS);
     tx.create("network", Network.fromPartial({ id, spec: admitNetwork(spec, tx) }));
   }, cause);
   return { network: store.view((read) => read.get("network", id)) };

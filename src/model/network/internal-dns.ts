@@ -7,6 +7,7 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ClusterSpec, NetworkSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { Annotations, PortConfig_PublishMode } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { internalLabel, type Label, oneOf } from "../labels/label.js";
+import { answersOnly } from "./internal-tasks.js";
 
 /** The cluster's setting, and its copy on a task. */
 export const INTERNAL_DNS_LABEL = "tswarm.internal-dns";
@@ -63,10 +64,11 @@ export function hasClosedDns(task: Task): boolean {
   return setting !== "open" && hasOnly(task, isClosed);
 }
 
-/** The ingress network counts only for a task that publishes a port there, because routes give it no way out. */
-function hasOnly({ networks, endpoint }: Task, fits: (network: NetworkSpec) => boolean): boolean {
-  const publishes = endpoint?.ports.some(({ publishMode }) => publishMode === PortConfig_PublishMode.INGRESS);
-  const own = networks.flatMap(({ network }) => network?.spec ?? []).filter(({ ingress }) => publishes || !ingress);
+/** The ingress network counts only for a task that a published port lets out. Routes never do. */
+function hasOnly(task: Task, fits: (network: NetworkSpec) => boolean): boolean {
+  const publishes = task.endpoint?.ports.some(({ publishMode }) => publishMode === PortConfig_PublishMode.INGRESS);
+  const leadsOut = publishes && !answersOnly(task);
+  const own = task.networks.flatMap(({ network }) => network?.spec ?? []).filter(({ ingress }) => leadsOut || !ingress);
   return own.length > 0 && own.every(fits);
 }
 

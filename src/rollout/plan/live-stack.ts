@@ -6,6 +6,7 @@ import type { SecretSpec } from "../../api/generated/docker/swarmkit/v1/specs.js
 import { PlannerService } from "../../api/generated/tswarm/v1/planner.js";
 import { compareTimes } from "../../api/time.js";
 import { type Named, stackOf } from "../../model/labels/stack-labels.js";
+import { FOLLOWED_NETWORKS } from "../../model/network/replaced-networks.js";
 import { type Connection, hasStatus } from "../../operations/connection.js";
 import { listConfigs, listNetworks, listSecrets, listServices } from "../../operations/objects.js";
 import { Status } from "../../operations/rpc-status.js";
@@ -51,9 +52,21 @@ export async function readLiveObjects(
 const FIRST_EXTENSION = "tswarm.volume-pin";
 
 /** Returns the test whether a service was created under Docker. One of 0.1.0 cannot be told from those. */
-export async function readMigrated(connection: Connection): Promise<(service: Service) => boolean> {
+export function readMigrated(connection: Connection): Promise<(service: Service) => boolean> {
+  return readCreatedBefore(connection, FIRST_EXTENSION);
+}
+
+/** Returns the test whether a network is from the time in which deployments ignored all its changes. */
+export function readOlderNetworks(connection: Connection): Promise<(network: Network) => boolean> {
+  return readCreatedBefore(connection, FOLLOWED_NETWORKS);
+}
+
+async function readCreatedBefore(
+  connection: Connection,
+  extensionId: string,
+): Promise<(object: Service | Network) => boolean> {
   try {
-    const { extension } = await connection.call(ControlService.getExtension, { extensionId: FIRST_EXTENSION });
+    const { extension } = await connection.call(ControlService.getExtension, { extensionId });
     return ({ meta }) => compareTimes(meta?.createdAt, extension?.meta?.createdAt) < 0;
   } catch (error) {
     if (hasStatus(error, Status.NOT_FOUND)) return () => true;

@@ -1,7 +1,4 @@
-/**
- * Detects drift between the networks of a file and of the cluster. Only `attachable` can be added to a network; other
- * drift is reported. The module is pure.
- */
+/** Detects drift between the networks of a file and of the cluster. The module is pure. */
 
 import type { NetworkSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { Driver } from "../../api/generated/docker/swarmkit/v1/types.js";
@@ -20,6 +17,17 @@ export interface NetworkDrift {
   readonly inFile: string;
   /** Set if only Docker's leader prevents the change. */
   readonly needsUpgrade?: true;
+  readonly obstacle?: NetworkObstacle | undefined;
+}
+
+/** Why a deployment does not replace a network. */
+export type NetworkObstacle =
+  | { readonly kind: "unasked" | "driver" }
+  | { readonly kind: "services"; readonly services: readonly string[] }
+  | { readonly kind: "subnet"; readonly subnet: string };
+
+export function restrictsAccess({ option }: NetworkDrift): boolean {
+  return option === "internal" || option === "encryption";
 }
 
 const NOTHING = "none";
@@ -60,6 +68,9 @@ function optionsOf(spec: NetworkSpec): ReadonlyMap<string, string> {
     ...all("subnets", "subnet"),
     ...all("gateways", "gateway"),
     ...all("address ranges", "range"),
+    ...configs.flatMap(({ reserved }) =>
+      Object.entries(reserved).map(([name, address]) => [`reserved address ${name}`, address] as const),
+    ),
     ["internal", String(spec.internal)],
     ["attachable", String(spec.attachable)],
     ["IPv6", String(spec.ipv6Enabled || configs.some(({ subnet }) => subnet.includes(":")))],

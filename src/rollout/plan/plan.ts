@@ -13,6 +13,7 @@ import type { ImageOptions } from "../../operations/image/service-writes.js";
 import type { Stack, StackService } from "../stack.js";
 import { type LiveObjects, nameOf, stackOf } from "./live-stack.js";
 import { type NetworkDrift, networkDrift } from "./network-drift.js";
+import type { ReplacedNetwork } from "./network-replacement.js";
 import { asOneShot } from "./one-shots.js";
 import {
   type Payload,
@@ -34,6 +35,8 @@ export interface StackPlan {
   readonly networks: readonly NetworkSpec[];
   /** The existing networks that become attachable. */
   readonly attachable?: readonly StackObject[];
+  /** The existing networks that give up their names to some of the new ones. */
+  readonly replaced?: readonly ReplacedNetwork[];
   readonly drift: readonly NetworkDrift[];
   readonly payloads: readonly PayloadPlan[];
   /** All services of the file, each after those that it depends on. */

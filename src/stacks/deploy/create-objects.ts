@@ -2,8 +2,8 @@
 
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import type { ConfigSpec, SecretSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { makeAttachable } from "../../operations/attachable-networks.js";
 import type { Connection } from "../../operations/connection.js";
+import { makeAttachable, retireNetworks } from "../../operations/network-changes.js";
 import { type PollOptions, pollOrFail } from "../../operations/poll.js";
 import { retryOnConflict } from "../../operations/retry-on-conflict.js";
 import { withSubject } from "../../rollout/checks/refusal.js";
@@ -28,6 +28,11 @@ export async function createObjects(
   plan: StackPlan,
   report: (change: AppliedChange) => void,
 ): Promise<void> {
+  if (plan.replaced?.length)
+    await retireNetworks(
+      connection,
+      plan.replaced.map(({ id }) => id),
+    );
   for (const spec of plan.networks) {
     const name = spec.annotations?.name ?? "";
     const { network } = await withSubject(`network ${name}`, connection.call(ControlService.createNetwork, { spec }));

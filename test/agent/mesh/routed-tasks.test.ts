@@ -1,4 +1,4 @@
-/** Tests on the real kernel who reaches a routed task over the ingress network, and whom it reaches. */
+/** Tests on the real kernel who reaches a routed or published task over the ingress network, and whom it reaches. */
 
 import { spawnSync } from "node:child_process";
 import type { ExecutionContext } from "ava";
@@ -97,6 +97,32 @@ async function checkSources(t: ExecutionContext, hosts: MeshHosts, host: MeshHos
   await until("an honest frame arrives", () => neighbours().includes(`${SHOP} lladdr`));
 }
 
+/** Checks that a published port gives the second task of {@link WEB} no way out once its networks are all internal. */
+async function checkInternal(t: ExecutionContext, hosts: MeshHosts, host: MeshHost): Promise<void> {
+  const sandbox = host.sandbox("web2");
+  const outside = [hosts.client.address, host.host.address];
+  for (const address of outside) t.is(await ping(sandbox, address, 20_000), "answered");
+  const task = { ...WEB[1]!, answersOnly: true };
+  await host.change({ kind: "task", task });
+  for (const address of outside) t.is(await ping(sandbox, address, 300), "error EPERM");
+  const checkPorts = async () => {
+    for (const { host: called } of hosts.hosts) {
+      for (const protocol of ["tcp", "udp"]) {
+        const answers = await ask(hosts.client.namespace, protocol, called.address, 8080, 4);
+        t.true(answers.includes(`web.2 ${hosts.client.address}`), `${protocol}: ${answers}`);
+      }
+    }
+  };
+  await checkPorts();
+  await host.change({ kind: "task", task: { ...task, administersNetwork: true } });
+  await checkPorts();
+  if (host.facts.packetFilter !== "nftables") return;
+  // The task's own table hides its packets from the rule of its sandbox, so only the host's rule is left.
+  const own = "table ip own { chain out { type filter hook output priority raw; ip protocol icmp notrack; }; }";
+  hosts.run(sandbox, ["nft", own]);
+  for (const address of outside) t.is(await ping(sandbox, address, 300), "silent");
+}
+
 kernelTest(
   "a routed task answers the ingress sandboxes on its port, and has no other contact over the ingress network",
   { needs: ["load-balancer", "packet-filter", "vxlan"], everyKernel: true, long: true },
@@ -166,6 +192,15 @@ kernelTest(
       t.false(await isAnswered("tcp", SHOP, 8000), "nor does it forward");
       hosts.run(unruled, ["ip", "route", "delete", SHOP]);
 
+      t.is(await ping(shop, hosts.client.address, 20_000), "answered", "a task without networks keeps its way out");
+      t.is(await ping(second.sandbox("blog"), hosts.client.address, 300), "unreachable", "an internal one gains none");
+      await checkInternal(t, hosts, second);
+      const { items } = await second.observe();
+      t.deepEqual(
+        items.filter(({ state }) => state !== ItemState.ITEM_PRESENT),
+        [],
+      );
+
       // The ingress sandbox of one of Docker's nodes has no return mark either.
       const place = { address: "10.0.0.4", mac: macFromAddress("10.0.0.4"), tunnelAddress: hosts.client.address };
       const ofDocker = endpoint({ id: "docker/ingress", nodeId: "docker", networkId: "ingress", ...place });
@@ -173,13 +208,6 @@ kernelTest(
       t.regex(await once(unruled, "tcp", PUBLISHED, 8080), /^web\.1 /, "Docker's nodes reach a published port");
       t.is(await once(web, "tcp", BOTH, 80), "error ECONNREFUSED");
 
-      t.is(await ping(shop, hosts.client.address, 20_000), "answered", "a task without networks keeps its way out");
-      t.is(await ping(second.sandbox("blog"), hosts.client.address, 300), "unreachable", "an internal one gains none");
-      const { items } = await second.observe();
-      t.deepEqual(
-        items.filter(({ state }) => state !== ItemState.ITEM_PRESENT),
-        [],
-      );
       await first.change({ kind: "task-gone", taskId: "shop" });
       if (isGuarded) {
         const rules = hosts.run(networkNamespace(first.nodeId, "ingress"), ["nft", "list", "ruleset"]);

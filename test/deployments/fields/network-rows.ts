@@ -7,8 +7,9 @@ const NO_ALIAS = /alias.* no effect, because network (?:host|bridge) has no serv
 export function nameRows(setting: Setting): readonly Row[] {
   const { network, nodeAddress, tag, way } = setting;
   const external = { $: { networks: { [network]: { external: true } } } };
+  const isInternal = network === "internal";
   /** Only a service on an overlay network has names. */
-  const hasNames = network === "overlay" || network === "internal";
+  const hasNames = network === "overlay" || isInternal;
   const alias = { Target: network, Aliases: [`${tag}-alias`] };
   const attachments: readonly Row[] = [
     {
@@ -62,8 +63,11 @@ export function nameRows(setting: Setting): readonly Row[] {
       tsctl: ["--host", "printer:192.0.2.7", "--host", "node:host-gateway"],
       compose: { extra_hosts: ["printer:192.0.2.7", "node=host-gateway"] },
       api: inContainer({ Hosts: ["192.0.2.7 printer", "host-gateway node"] }),
-      // The service has a port in ingress mode, and so a way to the node even with an internal network.
-      probe: ["grep printer /etc/hosts; wget -qO- http://node:81/file", /^192.0.2.7\sprinter\nof the node$/],
+      // The service's port in ingress mode gives it no way out of an internal network.
+      probe: [
+        "grep printer /etc/hosts; wget -qO- http://node:81/file",
+        isInternal ? /^192.0.2.7\sprinter\n.*Connection refused$/ : /^192.0.2.7\sprinter\nof the node$/,
+      ],
     },
     {
       fields: "container.dns_config.nameservers container.dns_config.search container.dns_config.options",
@@ -74,7 +78,9 @@ export function nameRows(setting: Setting): readonly Row[] {
       }),
       probe: [
         "grep -e ^search -e ^options /etc/resolv.conf; nslookup -type=a outside.test.",
-        /^search example.test\noptions.* attempts:3.*192\.0\.2\.9/s,
+        isInternal
+          ? /^search example.test\noptions.* attempts:3(?!.*192\.0\.2\.9)/s
+          : /^search example.test\noptions.* attempts:3.*192\.0\.2\.9/s,
       ],
     },
     {

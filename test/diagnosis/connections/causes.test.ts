@@ -155,6 +155,11 @@ const INCIDENTS: readonly Case[] = [
   ],
   ["an internal network", { web: { totals: { unrouted: 9 } }, isInternal: true }, /only on internal networks \(shop\)/],
   [
+    "an internal network beside a published port",
+    { web: calling("203.0.113.9", 443, { refused: 3 }), isInternal: true, answersOnly: true },
+    /tried 3 times .* only on internal networks \(shop\)/,
+  ],
+  [
     "a proxy",
     { ...PROXIED, env: PROXY_ENV },
     /its requests to db may go to a proxy: HTTP_PROXY is set and NO_PROXY does not list db/,

@@ -10,6 +10,7 @@ import { timestampOf } from "../../../src/api/time.js";
 import type { ServiceTraffic } from "../../../src/cli/net/connections.js";
 import { connectionProblems } from "../../../src/diagnosis/connections/problems.js";
 import { STACK_LABEL } from "../../../src/model/labels/stack-labels.js";
+import { asAnsweringOnly } from "../../../src/model/network/internal-tasks.js";
 import { snapshotOf } from "../../../src/operations/snapshot/cluster-snapshot.js";
 import { idOf, NOW_MS, node, service, task } from "../sample-cluster.js";
 
@@ -32,6 +33,7 @@ export interface Incident {
   /** Whether the node has not answered for db. */
   readonly isUnread?: boolean;
   readonly isInternal?: boolean;
+  readonly answersOnly?: boolean;
   /** Of both services. */
   readonly labels?: Record<string, string>;
   /** What the node remembers of web. */
@@ -73,6 +75,7 @@ export function trafficOf(incident: Incident): ServiceTraffic {
     task: task(services[name], incident[name] ? {} : { state: TaskState.FAILED, err: "task: non-zero exit (1)" }),
     sample: incident[name] && TaskSample.fromPartial(incident[name]),
   }));
+  if (incident.answersOnly) parts[0]!.task = asAnsweringOnly(parts[0]!.task);
   const miss = { serviceId: services.web.id, taskId: parts[0]!.task.id, name: incident.missed, count: 2 };
   const nameServers = incident.failing ? [{ ownerId: services.web.id, address: incident.failing }] : [];
   const report = HealthReport.fromPartial({ network: { missedNames: incident.missed ? [miss] : [], nameServers } });

@@ -38,6 +38,8 @@ export interface HostRulesInput {
   ) => readonly { readonly address: string; readonly port: number }[];
   /** The addresses of the other nodes' tunnels. */
   readonly nodes?: readonly string[];
+  /** The addresses on the bridge from which no connection may be opened, not even to the host. */
+  readonly internalTasks?: readonly string[];
   readonly uplinks?: Readonly<Record<Family, readonly Uplink[]>>;
   /** Present while the bridge has IPv6. Its addresses are the IPv4 ones too. */
   readonly ipv6?: Pick<HostRulesInput, "meshPorts" | "hostPorts"> & {
@@ -117,6 +119,14 @@ function sparingRelay(rule: PacketRule): PacketRule {
 function bridgeRules(input: HostRulesInput, family: Family): PacketRule[] {
   const nodes = input.nodes?.filter((address) => isIpv6(address) === (family === "ip6")) ?? [];
   return [
+    ...(input.internalTasks ?? []).map(
+      (source): PacketRule => ({
+        key: `bridge/internal/${source}`,
+        hook: "prerouting",
+        match: { source, inInterface: input.bridge, connectionState: ["new"] },
+        action: { kind: "drop" },
+      }),
+    ),
     ...hostSegmentRules(input.bridge),
     ...uplinkRules(input.bridge, input.uplinks?.[family] ?? []),
     {

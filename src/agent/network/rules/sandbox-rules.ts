@@ -48,7 +48,7 @@ export interface SandboxRulesInput {
   /** The ports of its further routes. */
   readonly otherHttpPorts?: readonly number[];
   readonly gateways: readonly Endpoint[];
-  /** Whether every ingress sandbox gets a return mark, so that a connection without one is a task's. */
+  /** Whether every ingress sandbox gets a return mark, so that a neighbour's connection without one is a task's. */
   readonly marksAllGateways?: boolean;
   /** Whether IPv6 clients reach the published ports through the kernel. */
   readonly hasNativePorts?: boolean;
@@ -224,11 +224,16 @@ function onlyPublished(interfaceName: string, address: string, input: SandboxRul
     },
   ];
   if (input.marksAllGateways && input.ingressPorts.length > 0) {
-    // This is no reject, because a client's SYN may come before the row of its ingress sandbox, and is then repeated.
+    // This is no reject, because the SYN of an ingress sandbox may come before its row, and is then repeated.
     rules.push({
       key: "ingress/tasks",
       hook: "input",
-      match: { inInterface: interfaceName, connectionState: ["new"], ...LACKS_RETURN_MARK },
+      match: {
+        source: input.ingress!.subnet,
+        inInterface: interfaceName,
+        connectionState: ["new"],
+        ...LACKS_RETURN_MARK,
+      },
       action: { kind: "drop" },
     });
   }
@@ -268,7 +273,12 @@ function onlyPublished(interfaceName: string, address: string, input: SandboxRul
   }
   // A routed task is on the ingress network for the proxies alone.
   if (input.httpPort !== undefined) {
-    rules.push({ key: "ingress/closed", hook: "input", match: { inInterface: interfaceName }, action: { kind: "drop" } });
+    rules.push({
+      key: "ingress/closed",
+      hook: "input",
+      match: { inInterface: interfaceName },
+      action: { kind: "drop" },
+    });
   }
   return rules;
 }

@@ -206,13 +206,18 @@ export function interfaceNamesOf({ attachments, shared, lan }: LocalTask, hasGat
   return { ...all, overlays: numbers.map((number) => all.overlays[number]!) };
 }
 
-/** Returns whether a task reaches the outside through the gateway bridge. One whose networks are all internal does not. */
+/** Returns whether a task is on the gateway bridge. One whose networks are all internal is there only for ports in ingress mode. */
 export function hasExternalAccess(task: LocalTask, networks: ReadonlyMap<string, NetworkFacts>): boolean {
   if (task.isIsolated || task.shared?.hasGateway || task.lan?.hasGateway) return false;
   // Routes bring a task to the ingress network, but give it no way out.
   const forRoutes = task.ingressPorts.length === 0 ? task.http?.networkId : undefined;
   const own = task.attachments.filter(({ networkId }) => networkId !== forRoutes);
   return (own.length === 0 && !task.lan) || own.some((one) => !networks.get(one.networkId)?.internal);
+}
+
+/** Returns whether the host has to keep a task on its internal networks, because the task can remove its sandbox's rules. */
+export function isHeldByHost({ answersOnly, administersNetwork }: LocalTask): boolean {
+  return answersOnly === true && administersNetwork === true;
 }
 
 /** Returns whether a task has IPv6 on the gateway bridge: as a way out, or to answer on native ports. */
@@ -286,7 +291,7 @@ function taskSandbox(task: LocalTask, state: NodeNetworkState, rows: RowTable): 
             ...(ingress ? { sourceAddress: bareAddress(ingress.attachment.addressPrefix) } : {}),
             ...(hasGateway6 && { addressPrefix6: pairedIpv6(gatewayPrefix) }),
             ...(isCalledByHost && { callsItself: true }),
-            ...(task.allowTo && { isGuarded: true }),
+            ...((task.allowTo || isHeldByHost(task)) && { isGuarded: true }),
             ...(meshPrefix6 && { sourceAddress6: bareAddress(meshPrefix6) }),
           },
         }),

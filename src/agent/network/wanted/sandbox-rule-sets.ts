@@ -52,7 +52,7 @@ export function taskSandboxRules(
   const hasIpv6 = hasGatewayIpv6(task, state);
   const clientsOfPort = portClients(task.allowFrom);
   // Allow lists need nf_tables, as direct paths do.
-  const isClosed = task.isConfined || (task.allowTo && !state.hasDirectPaths);
+  const isClosed = task.isConfined || task.answersOnly || (task.allowTo && !state.hasDirectPaths);
   const row = ingress && rows.services.get(serviceKey({ ...task, networkId: ingress.facts.id }));
   const gateways = ingress ? ingressGateways(rows.endpointsOf(ingress.facts.id).values()) : [];
   const rules = sandboxRules({

@@ -40,6 +40,7 @@ import {
   hasGatewayIpv6,
   INGRESS_SANDBOX,
   ingressAttachment,
+  isHeldByHost,
   type NodeNetworkState,
   nodeWanted,
 } from "./node-wanted.js";
@@ -244,6 +245,7 @@ export class WantedState {
       hasDirectPaths: this.#traits.hostRuleset !== undefined,
       meshPorts: this.#meshPorts(),
       nodes: this.#otherNodes(),
+      internalTasks: [...this.tasks.values()].filter(isHeldByHost).flatMap((task) => this.#bridgeAddressOf(task)),
       uplinks: this.#traits.sourceRouting?.uplinks,
       loopbackPrograms: this.#traits.loopbackPrograms,
       hostPorts: this.#hostPorts([...this.tasks.values()]),

@@ -15,6 +15,7 @@ import { hostOf, readable, tsctl } from "../../../diagnosis/wording.js";
 import { type Finding, say } from "../../../model/findings/finding.js";
 import { contains, parseAddress, rangeAround } from "../../../model/network/address.js";
 import { ALLOW_TO_LABEL } from "../../../model/network/allow-lists.js";
+import { answersOnly } from "../../../model/network/internal-tasks.js";
 import { nodeLocalDriver } from "../../../model/network/node-local-networks.js";
 import { restrictionOf } from "../../../model/ports/publish-label.js";
 import { networkName, nodeName, serviceName } from "../../../operations/objects.js";
@@ -169,11 +170,13 @@ function wayOut(evidence: Evidence, address: string, result: ConnectResult): Fin
   const unsent = callerStep(evidence, address);
   if (unsent) return unsent;
   const isRefused = outcome === Outcome.REFUSED;
-  const known = isRefused
-    ? undefined
-    : (fullTable(evidence, CONNECTION) ??
-      internalOnly(evidence, NETWORK, "no way out") ??
-      astray(evidence, task.nodeId, address));
+  // The sandbox of a task that only answers refuses its connections itself.
+  const known =
+    isRefused && !answersOnly(task)
+      ? undefined
+      : (fullTable(evidence, CONNECTION) ??
+        internalOnly(evidence, NETWORK, "no way out") ??
+        astray(evidence, task.nodeId, address));
   if (known) return known;
   const items = observations.find(({ nodeId }) => nodeId === task.nodeId)?.result?.items ?? [];
   const { forwardingBlockedBy, hasLostRules } = reportOf(evidence, task.nodeId) ?? {};
