@@ -1,6 +1,12 @@
 /** Reports the drift between the wanted IPsec state and the kernel's. The report contains no key material. All functions are pure. */
-import { type Association, formatSpi, type ObservedAssociation, type Policy } from "../native-bindings/xfrm/index.js";
-import { expectedPeers } from "./expected.js";
+import {
+  type Association,
+  formatSpi,
+  type ObservedAssociation,
+  type Policy,
+  xfrm,
+} from "../native-bindings/xfrm/index.js";
+import { expectedPeers, forwardingGuards } from "./expected.js";
 import { isOurAssociation, isOurPolicy } from "./identity.js";
 import { associationId, type ObservedIpsec, policyKey, sameAssociation, samePolicy } from "./plan.js";
 import type { IpsecWanted } from "./wanted.js";
@@ -26,7 +32,7 @@ export function compareIpsec(observed: ObservedIpsec, wanted: IpsecWanted): read
     ...comparePolicies(
       // Policies for marked datagrams are left out: they exist only while an association of the second generation is in use.
       observed.policies.filter((policy) => isOurPolicy(policy) && policy.mark === undefined),
-      peers.map(({ policy }) => policy),
+      [...forwardingGuards(wanted), ...peers.map(({ policy }) => policy)],
     ),
   ];
 }
@@ -77,14 +83,14 @@ function comparePolicies(found: readonly Policy[], wanted: readonly Policy[]): r
   const rows = wanted.map((policy): IpsecDrift => {
     const existing = byKey.get(policyKey(policy));
     byKey.delete(policyKey(policy));
-    const row = { kind: "policy", key: `to ${policy.selector.destination}`, wanted: describe(policy) } as const;
+    const row = { kind: "policy", key: subjectOf(policy), wanted: describe(policy) } as const;
     if (!existing) return { ...row, state: "missing" };
     return { ...row, found: describe(existing), state: samePolicy(existing, policy) ? "present" : "different" };
   });
   const rest = [...byKey.values()].map(
     (policy): IpsecDrift => ({
       kind: "policy",
-      key: `to ${policy.selector.destination}`,
+      key: subjectOf(policy),
       found: describe(policy),
       state: "extra",
     }),
@@ -100,6 +106,11 @@ function usageOf(associations: readonly ObservedAssociation[]): string {
   return `${associations.reduce((sum, { usage }) => sum + usage.packets, 0n)} packets`;
 }
 
-function describe({ templates }: Policy): string {
+function subjectOf({ direction, selector }: Policy): string {
+  return direction === xfrm.XFRM_POLICY_FWD ? "what is forwarded" : `to ${selector.destination}`;
+}
+
+function describe({ action, selector, templates }: Policy): string {
+  if (action === xfrm.XFRM_POLICY_BLOCK) return `drops forged packets to port ${selector.destinationPort}`;
   return templates.map(({ spi }) => `encrypt with ${formatSpi(spi)}`).join(", ");
 }

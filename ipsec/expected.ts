@@ -13,6 +13,9 @@ import type { IpsecKey, IpsecWanted } from "./wanted.js";
 const ALGORITHM = "rfc4106(gcm(aes))";
 const ICV_BITS = 64;
 const IPPROTO_UDP = 17;
+const ANY_ADDRESS = "0.0.0.0";
+/** Masquerading keeps a source port, or replaces one of 512 to 1023 by another of that range: see nf_nat_l4proto_unique_tuple of Linux. */
+const PORT_RANGE_MASK = 0xfe00;
 
 export interface ExpectedPeer {
   readonly receiving: readonly Association[];
@@ -75,4 +78,32 @@ function policyFor({ source, destination, protocol, spi, mode, requestId }: Asso
 /** Returns a copy of the policy for marked datagrams, which selects the second generation of the association. */
 export function forMarked(policy: Policy): Policy {
   return { ...policy, priority: 0, mark: { value: ENCRYPT_MARK, mask: 0xffffffff } };
+}
+
+/**
+ * Returns the policy that drops forwarded datagrams which could pass for a network's own, or none without peers. The kernel looks for a
+ * policy again after masquerading, when a container's datagram has the host's address, and would encrypt it.
+ */
+export function forwardingGuards({ vxlanPort, peers }: IpsecWanted): readonly Policy[] {
+  if (peers.length === 0) return [];
+  const anywhere = { source: ANY_ADDRESS, destination: ANY_ADDRESS };
+  const guard: Policy = {
+    selector: {
+      ...anywhere,
+      sourcePrefixLength: 0,
+      destinationPrefixLength: 0,
+      protocol: IPPROTO_UDP,
+      sourcePort: ENCRYPTED_SOURCE_PORT & PORT_RANGE_MASK,
+      sourcePortMask: PORT_RANGE_MASK,
+      destinationPort: vxlanPort,
+    },
+    direction: xfrm.XFRM_POLICY_FWD,
+    action: xfrm.XFRM_POLICY_BLOCK,
+    priority: 0,
+    // The kernel ignores the template of a policy that blocks. Its request id marks the policy as ours.
+    templates: [
+      { ...anywhere, protocol: xfrm.IPPROTO_ESP, spi: 0, requestId: REQUEST_ID, mode: xfrm.XFRM_MODE_TRANSPORT },
+    ],
+  };
+  return [guard];
 }

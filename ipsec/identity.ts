@@ -20,7 +20,7 @@ export function isOurAssociation({ requestId, protocol }: Association): boolean 
 
 export function isOurPolicy({ direction, templates }: Policy): boolean {
   return (
-    direction === xfrm.XFRM_POLICY_OUT &&
+    (direction === xfrm.XFRM_POLICY_OUT || direction === xfrm.XFRM_POLICY_FWD) &&
     templates.length > 0 &&
     templates.every(({ requestId }) => requestId === REQUEST_ID)
   );

@@ -3,7 +3,7 @@
  * associations come first, an outbound association exists before a policy refers to it, and unused ones are removed last.
  */
 import type { Association, ObservedAssociation, Policy } from "../native-bindings/xfrm/index.js";
-import { expectedPeers, forMarked } from "./expected.js";
+import { expectedPeers, forMarked, forwardingGuards } from "./expected.js";
 import { GENERATIONS, generationOf, isExpiring, MARKED } from "./generation.js";
 import { isOurAssociation, isOurPolicy } from "./identity.js";
 import type { IpsecWanted } from "./wanted.js";
@@ -39,10 +39,11 @@ export function planIpsec(observed: ObservedIpsec, wanted: IpsecWanted | undefin
   const wantedPolicies = peers.flatMap(({ policy }, index) =>
     sending[index]!.generation === MARKED ? [policy, forMarked(policy)] : [policy],
   );
+  const guards = wanted ? forwardingGuards(wanted) : [];
   const extend = [
     ...receiving,
     ...sending.flatMap(({ steps }) => steps),
-    ...wantedPolicies.flatMap((policy) => policySteps(policy, policies)),
+    ...[...guards, ...wantedPolicies].flatMap((policy) => policySteps(policy, policies)),
   ];
   return {
     extend,

@@ -26,6 +26,7 @@ export const XFRM_MODE_TRANSPORT = 0;
 export const XFRM_MODE_BEET = 4;
 export const XFRM_POLICY_IN = 0;
 export const XFRM_POLICY_OUT = 1;
+export const XFRM_POLICY_FWD = 2;
 export const XFRM_POLICY_ALLOW = 0;
 export const XFRM_POLICY_BLOCK = 1;
 

@@ -26,6 +26,8 @@ export interface Selector {
   readonly protocol: number;
   /** The source port; 0 matches every port. */
   readonly sourcePort: number;
+  /** The bits of the source port that are compared; absent for all of them. */
+  readonly sourcePortMask?: number;
   readonly destinationPort: number;
 }
 
@@ -96,18 +98,26 @@ function writeSelector(writer: MessageWriter, selector: Selector): void {
   const { source, destination, sourcePort, destinationPort } = selector;
   writeAddress(writer, destination);
   writeAddress(writer, source);
-  for (const port of [destinationPort, sourcePort]) writer.u16be(port).u16(port === ALL_PORTS ? ALL_PORTS : ONE_PORT);
+  writer.u16be(destinationPort).u16be(maskOf(destinationPort));
+  writer.u16be(sourcePort).u16be(selector.sourcePortMask ?? maskOf(sourcePort));
   writer.u16(familyOf(destination)).u8(selector.destinationPrefixLength).u8(selector.sourcePrefixLength);
   writer.u8(selector.protocol).zeroes(3 + 8);
 }
 
+function maskOf(port: number): number {
+  return port === ALL_PORTS ? ALL_PORTS : ONE_PORT;
+}
+
 function parseSelector(payload: Buffer): Selector {
   const family = payload.readUInt16LE(FAMILY_AT);
+  const sourcePort = payload.readUInt16BE(PORTS_AT + 4);
+  const sourcePortMask = payload.readUInt16BE(PORTS_AT + 6);
   return {
     destination: readAddress(payload, 0, family),
     source: readAddress(payload, xfrm.ADDRESS_BYTES, family),
     destinationPort: payload.readUInt16BE(PORTS_AT),
-    sourcePort: payload.readUInt16BE(PORTS_AT + 4),
+    sourcePort,
+    ...(sourcePortMask !== maskOf(sourcePort) && { sourcePortMask }),
     destinationPrefixLength: payload.readUInt8(FAMILY_AT + 2),
     sourcePrefixLength: payload.readUInt8(FAMILY_AT + 3),
     protocol: payload.readUInt8(FAMILY_AT + 4),

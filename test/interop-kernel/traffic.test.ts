@@ -13,7 +13,9 @@ const REQUESTS = 20;
 
 /** Returns the SPI with which each host sends. */
 function sendingSpis(cluster: Cluster): readonly string[] {
-  return PAIR.map((host) => /spi (0x\w+)/.exec(cluster.run(host, ["ip", "xfrm", "policy"]))?.[1] ?? "");
+  return PAIR.map(
+    (host) => /spi (0x\w+)/.exec(cluster.run(host, ["ip", "xfrm", "policy", "list", "dir", "out"]))?.[1] ?? "",
+  );
 }
 
 async function allRoutes(pair: MixedPair): Promise<readonly Route[]> {

@@ -130,7 +130,7 @@ test("one pass converges from any initial state", async (t) => {
         kernel.associations.length,
         peers.reduce((sum, { tags }) => sum + tags.length + 1, 0),
       );
-      t.is(kernel.policies.length, peers.length);
+      t.is(kernel.policies.length, peers.length === 0 ? 0 : peers.length + 1, "one for each peer, and the guard");
       for (const { address, tags } of peers) t.is(kernel.sendsWith(address)?.spi, spiOf(LOCAL, tags[0]!, address));
     }
     settle(kernel, undefined);

@@ -40,7 +40,7 @@ import { testNamespace, testNodeId } from "../kernel/sandbox-name.js";
 
 export const VNI = 4097;
 export const VXLAN_PORT = 4789;
-const ECHO_PORT = 99;
+export const ECHO_PORT = 99;
 const NETWORK_ID = "encrypted";
 /** The Ethernet MTU minus the VXLAN and ESP overhead. ENCRYPTED_MTU also subtracts what the kernel reserves for BEET mode. */
 const MTU = 1424;

@@ -25,7 +25,8 @@ kernelTest(
       const items = await allAnswer(t, hosts);
       const shown = items.filter(({ kind }) => IPSEC_KINDS.has(kind)).map(({ kind }: ObservedItem) => kind);
       // There is one outbound guard and an inbound one for each of the two networks; one inbound association per key, and one outbound.
-      t.deepEqual(shown.sort(), [...Array(4).fill("association"), ...Array(3).fill("guard"), "policy"]);
+      // One policy encrypts, and one drops forwarded datagrams.
+      t.deepEqual(shown.sort(), [...Array(4).fill("association"), ...Array(3).fill("guard"), "policy", "policy"]);
 
       for (const bytes of [LONGEST_BYTES, LONGEST_BYTES + 1]) {
         const answers = await ask(first.sandbox("probe"), "udp", "10.0.1.12", 80, 1, { bytes });
