@@ -13,6 +13,7 @@ import { routeProblems } from "./ingress/route-problems.js";
 import { unconvertedProblems } from "./ingress/traefik-labels.js";
 import type { KindRules } from "./kind-rules.js";
 import { ambiguousNameProblems } from "./network/ambiguous-names.js";
+import { clearTrafficProblems } from "./network/clear-traffic.js";
 import { closedPortProblems } from "./network/closed-ports.js";
 import { fillingNetworkProblems } from "./network/filling-networks.js";
 import { routeFaultProblems } from "./network/host-route-problems.js";
@@ -102,6 +103,7 @@ export const KINDS = table({
   "unknown-name": {},
 
   quorum: { inCluster: quorumProblems },
+  "traffic-unencrypted": { inCluster: clearTrafficProblems },
   "network-filling": { inCluster: fillingNetworkProblems },
   rehearsal: { inCluster: rehearsalProblem },
   "ignored-label": { inCluster: objectLabelProblems, inService: serviceLabelProblems },

@@ -2,10 +2,13 @@
 import test from "ava";
 import { natSite, PUBLIC_SUBNET, privateAddress } from "../../scripts/fabric/nat-site.js";
 import { NodeClient } from "../../scripts/fabric/node-client.js";
+import { ClusterSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
+import { DEFAULT_ENCRYPTION_LABEL } from "../../src/model/encryption/default-encryption.js";
 import { answersAt, running, webServer, withCluster } from "./with-cluster.js";
 
 const asRoot = process.getuid?.() === 0 ? test.serial : test.serial.skip;
 const HOSTS = { hosts: ["a", "b", "c"], clients: ["client"], subnet: PUBLIC_SUBNET, isFresh: true };
+const UNENCRYPTED = ClusterSpec.fromPartial({ annotations: { labels: { [DEFAULT_ENCRYPTION_LABEL]: "none" } } });
 
 asRoot("tunnels stay on a shared private network, and pass NAT where there is none", (t) =>
   withCluster(t, "nt", HOSTS, async (cluster) => {
@@ -14,7 +17,7 @@ asRoot("tunnels stay on a shared private network, and pass NAT where there is no
     const node = (name: string) => new NodeClient(cluster.nodeSocketOf(name));
     const publicOf = (name: string) => cluster.host(name).address;
     const form = async (worker: string, manager: string) => {
-      const { workerJoinToken: joinToken } = await node("a").init({ advertiseAddr: publicOf("a") });
+      const { workerJoinToken: joinToken } = await node("a").init({ advertiseAddr: publicOf("a"), spec: UNENCRYPTED });
       await node(worker).join({ joinToken, remoteAddrs: [`${manager}:2377`], advertiseAddr: publicOf(worker) });
     };
     const label = (host: string, name: string) =>

@@ -1,4 +1,4 @@
-/** Tests the encryption that setup chooses for public addresses, on a kernel that has both kinds, and captures the frames between the hosts. */
+/** Tests the encryption that setup and init choose for public addresses, on a kernel that has both kinds, and captures the frames between the hosts. */
 import { execFileSync } from "node:child_process";
 import { bind, close, MSG_DONTWAIT, recv, SOCK_CLOEXEC, socket } from "../../native-bindings/libc.js";
 import { inNamespace, openNamespace } from "../../netns/namespace.js";
@@ -6,9 +6,10 @@ import { macFromAddress } from "../../overlay/mac-address.js";
 import { sandboxOfTask } from "../../scripts/demo/task-process.js";
 import type { Cluster } from "../../scripts/fabric/cluster.js";
 import { VNI_OPTION } from "../../src/manager/allocator/network-record.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { kernelTest } from "../kernel/kernel-test.js";
-import { joinHost, withPublicHosts } from "./public-hosts.js";
-import { running, webServer } from "./with-cluster.js";
+import { joinHost, PATIENT_FLAGS, PUBLIC_HOSTS, withPublicHosts } from "./public-hosts.js";
+import { running, webServer, withCluster } from "./with-cluster.js";
 
 const SECRET = "card-4111111111111111";
 const SHOP = "shop.example.test";
@@ -128,3 +129,40 @@ for (const { kind, isEspBlocked } of CASES) {
       }),
   );
 }
+
+kernelTest.serial(
+  "a plain init encrypts, and a join names the port that is closed, leaves nothing, and succeeds once it is open",
+  { needs: ["wireguard"], long: true },
+  (t) =>
+    withCluster(t, "pi", PUBLIC_HOSTS, async (cluster) => {
+      const begun = cluster.outcome(["init", "--advertise-addr", "eth0", ...PATIENT_FLAGS]);
+      t.regex(oneLine(begun.stderr), /networks are encrypted with WireGuard, .* must allow UDP port 4788/);
+      await cluster.until("the first node is on the ingress network", () =>
+        cluster.run("host1", ["ip", "link", "show", "type", "wireguard"]).includes("UP"),
+      );
+      const token = cluster.control(["join-token", "--quiet", "manager"]).trim();
+      const join = () =>
+        cluster.outcome(["join", "--timeout", "5m", "--token", token, cluster.remoteAddress("host1")], "host2");
+      const links = () => cluster.run("host2", ["ip", "-brief", "link"]);
+      const linksBefore = links();
+
+      dropOutside(cluster, "host1", "udp dport 4788");
+      const refused = join();
+      t.regex(oneLine(refused.stderr), /WireGuard tunnel from \S+ to \S+ gets no answer; allow UDP port 4788/);
+      t.is(refused.status, 1);
+      t.is(cluster.control(["node", "ls", "--format", "{{.Hostname}}"]), "host1\n");
+      t.is(links(), linksBefore);
+
+      cluster.run("host1", ["nft", "delete table netdev provider"]);
+      const joined = join();
+      t.is(joined.status, 0, joined.stderr);
+      const onHost2 = ["--detach", "--constraint", "node.hostname==host2"];
+      cluster.control(["service", "create", "--name", "web", ...onHost2, "--publish", "8080:80", ...webServer()]);
+      const curl = `curl --noproxy '*' --silent --max-time 15 http://${cluster.host("host1").address}:8080/${SECRET} || true`;
+      const isAnswered = () => cluster.run("client", ["sh", "-c", curl]).startsWith("web.");
+      await cluster.until("the port is answered", isAnswered);
+      const frames = captured(cluster, "host2", () => t.true(isAnswered()));
+      t.true(frames.length > 0);
+      t.false(frames.includes(SECRET));
+    }),
+);

@@ -9,6 +9,16 @@ type Settle = (options?: Partial<SettleOptions>) => ReturnType<typeof settleEncr
 
 const TIMEOUT_MS = 600_000;
 
+export const PUBLIC_HOSTS = {
+  hosts: ["host1", "host2"],
+  clients: ["client"],
+  subnet: "198.51.100",
+  timeoutMs: TIMEOUT_MS,
+  isFresh: true,
+};
+/** A node whose agent starts slowly, as on an emulated machine, is not to be declared down. */
+export const PATIENT_FLAGS = ["--dispatcher-heartbeat", "60s", "--timeout", "4m"];
+
 /** Joins a host to the cluster, and waits until all hosts are ready. */
 export async function joinHost(cluster: Cluster, name: string): Promise<void> {
   const token = cluster.control(["join-token", "--quiet", "worker"]).trim();
@@ -24,11 +34,8 @@ export function withPublicHosts(
   tag: string,
   work: (cluster: Cluster, settle: Settle) => Promise<void>,
 ): Promise<void> {
-  const setting = { hosts: ["host1", "host2"], clients: ["client"], subnet: "198.51.100", timeoutMs: TIMEOUT_MS };
-  return withCluster(t, tag, { ...setting, isFresh: true }, async (cluster) => {
-    // A node whose agent starts slowly, as on an emulated machine, is not to be declared down.
-    const patient = ["--dispatcher-heartbeat", "60s", "--timeout", "4m"];
-    cluster.control(["init", "--advertise-addr", "eth0", ...patient, ...ENCRYPTION_INIT_FLAGS]);
+  return withCluster(t, tag, PUBLIC_HOSTS, async (cluster) => {
+    cluster.control(["init", "--advertise-addr", "eth0", ...PATIENT_FLAGS, ...ENCRYPTION_INIT_FLAGS]);
     const connection = openConnection({ kind: "unix", path: cluster.socket }, { timeoutMs: TIMEOUT_MS });
     try {
       const { signal } = new AbortController();

@@ -19,7 +19,7 @@ import type { Action, Invocation } from "../invocation.js";
 import { NET_CHECK_COMMAND } from "../net/check/check.js";
 import { printWarnings } from "../render/warnings.js";
 import { whyNotReady } from "./cluster.js";
-import { ENCRYPTION_INIT_FLAGS, settleEncryption } from "./encryption.js";
+import { declineEncryption, ENCRYPTION_INIT_FLAGS, settleEncryption } from "./encryption.js";
 import {
   createCluster,
   firewallAdvice,
@@ -53,6 +53,7 @@ export async function applySetup(setup: Setup): Promise<void> {
   const founders = plan.isNew ? hosts.slice(0, 1) : [];
   const initFlags = [
     ...(plan.encrypts ? ENCRYPTION_INIT_FLAGS : []),
+    ...(options.mayEncrypt ? [] : ["--network-encryption", "none"]),
     ...(plan.loadBalancer === "auto" ? [] : ["--load-balancer", plan.loadBalancer]),
   ];
   await onEach(setup, founders, (host) => createCluster(host, initFlags));
@@ -63,6 +64,8 @@ export async function applySetup(setup: Setup): Promise<void> {
   const allManagers = hosts.filter((host) => host.plan.isManager);
   const formerManagers = allManagers.filter((host) => !host.plan.isPromoted);
   setup.saveContext(formerManagers, ids);
+
+  if (!options.mayEncrypt) await declineEncryption(reader);
 
   // Hosts join as workers, so that no manager is added before the network is known to work.
   const joining = hosts.filter((host) => host.plan.advertise !== undefined && !founders.includes(host));

@@ -15,9 +15,10 @@ import {
   optionsFor,
 } from "../../model/encryption/network-encryption.js";
 import { canEncrypt, ENCRYPTION_NAMES, encryptionProblemOf } from "../../model/encryption/node-encryption.js";
+import { declinesEncryption, PREFERRED_ENCRYPTIONS } from "../../model/encryption/public-traffic.js";
 import { isTswarmAgent } from "../../model/labels/node-labels.js";
 import { bareAddress } from "../../model/network/address.js";
-import { DEFAULT_DATA_PATH_PORT, wireguardPort } from "../../model/network/data-path.js";
+import { DEFAULT_DATA_PATH_PORT, encryptedPackets } from "../../model/network/data-path.js";
 import type { Connection } from "../../operations/connection.js";
 import { nameList } from "../../operations/name-list.js";
 import { currentCluster, listNetworks, listNodes, nodeName } from "../../operations/objects.js";
@@ -28,6 +29,13 @@ import { send } from "../net/check/send.js";
 
 /** The flags of `tsctl init` for a cluster whose encryption {@link settleEncryption} is to choose. */
 export const ENCRYPTION_INIT_FLAGS: readonly string[] = ["--network-encryption", "pending"];
+
+/** Records that a cluster without encryption is to stay so, which lets hosts join over public addresses. */
+export async function declineEncryption(connection: Connection): Promise<void> {
+  const { spec } = await currentCluster(connection);
+  if (encryptionDefaultOf(spec) !== "none" || declinesEncryption(spec)) return;
+  await changeLabels(connection, (labels) => ({ ...labels, [DEFAULT_ENCRYPTION_LABEL]: "none" }));
+}
 
 export interface SettleOptions {
   readonly say: (text: string) => void;
@@ -72,10 +80,10 @@ export async function settleEncryption(
 
 /**
  * Orders the kinds. The present one comes first: nodes answer through a replaced network for a moment, which must not count for its successor. A
- * single host shows nothing about the hosts to come, and WireGuard passes more firewalls.
+ * single host shows nothing about the hosts to come.
  */
 export function kindsToTry(present: Encryption | undefined, hosts: number): readonly Encryption[] {
-  return hosts === 1 || present === "wireguard" ? ["wireguard", "ipsec"] : ["ipsec", "wireguard"];
+  return hosts === 1 || present === "wireguard" ? PREFERRED_ENCRYPTIONS : ["ipsec", "wireguard"];
 }
 
 /** Returns each pair once, since an echo crosses in both directions. Of three or more, each is called by another. */
@@ -215,7 +223,7 @@ class Trial {
     if (failed.length === 0) return undefined;
     const unsent = failed.find(({ outcome }) => outcome === Outcome.PROBE_FAILED);
     if (unsent) return { isUntried: true, text: `${UNTRIED} on ${unsent.from}: ${unsent.found}` };
-    const packets = kind === "ipsec" ? "IP protocol 50 (ESP)" : `UDP port ${wireguardPort(this.#dataPathPort)}`;
+    const packets = encryptedPackets(kind, this.#dataPathPort);
     const more = failed.length > 1 ? ` (${failed.length} of ${pairs.length} pairs fail)` : "";
     const text = `does not pass between ${failed[0]!.from} and ${failed[0]!.to}${more}; the firewalls must allow ${packets}`;
     return { isUntried: false, text };

@@ -73,7 +73,7 @@ export async function createCluster({ plan, login, show }: HostWork, flags: read
 
 /** Joins as a worker. @returns the ID of the node @throws SshError */
 export async function joinCluster(work: HostWork, token: string, managers: readonly string[]): Promise<string> {
-  const script = 'step joining; tsctl join --token-file - --timeout 30s --format json "$@"';
+  const script = 'step joining; tsctl join --token-file - --format json "$@"';
   const args = [...addressFlags(work.plan), ...managers];
   const output = await changeHost(work.login, script, { args, input: `${token}\n`, onStep: work.show }).catch(
     (error: unknown) => {

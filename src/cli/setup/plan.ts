@@ -1,9 +1,10 @@
 /** Decides what setup does, from the hosts and the cluster as they are. It keeps no record, so every run plans what is still missing. Pure. */
+
+import { needsEncryption } from "../../model/encryption/public-traffic.js";
 import { about, type Finding, say } from "../../model/findings/finding.js";
 import { type AcmeContact, contactRefusal } from "../../model/ingress/email-address.js";
 import { DEFAULT_DATA_PATH_PORT } from "../../model/network/data-path.js";
 import type { DriverChoice } from "../../model/network/load-balancing.js";
-import { isPublicAddress } from "../../model/network/public-address.js";
 import { isBeforeRelease, PREVIOUS_RELEASE } from "../../model/nodes/levels.js";
 import { counted } from "../../model/text/format.js";
 import { compareVersions, releaseOf, releasesBetween } from "../../packages/version.js";
@@ -166,7 +167,7 @@ export function planSetup(
     };
   });
   const addresses = [...new Set([...nodes, ...plans].map(({ address }) => address))].filter((one) => one !== "");
-  const isPublic = addresses.some(isPublicAddress);
+  const isPublic = needsEncryption(addresses);
   const encrypts = options.mayEncrypt && (cluster ? cluster.encryption === "pending" : isPublic);
   if (problems.length === 0) {
     problems.push(

@@ -68,7 +68,7 @@ export const INIT_COMMAND: CommandDefinition = {
       .option("--load-balancer <driver>", "Load balancer of all nodes (ipvs, nftables, auto; default: auto)")
       .option(
         "--network-encryption <kind>",
-        "Encryption of the ingress network and of new networks (ipsec, wireguard, none; default: none)",
+        "Encryption of the ingress network and of new networks (ipsec, wireguard, none; default: encrypted on a public address)",
       )
       .option("--autolock", "Require the unlock key when a manager restarts")
       .option("--availability <availability>", "Availability of the node (active, pause, drain; default: active)");

@@ -45,6 +45,10 @@ export interface JoinOutcome {
   readonly tunnelAddresses?: readonly string[] | undefined;
   /** "ipsec", "wireguard" or "none"; absent when the manager names no ingress network. */
   readonly ingressEncryption?: string | undefined;
+  /** Whether the cluster admits the node only if all tunnels are between private addresses. */
+  readonly needsPrivateAddresses?: boolean | undefined;
+  /** Whether some node would answer probes on the ingress network. */
+  readonly hasIngressPeers?: boolean | undefined;
 }
 
 /** The timeout of one call: half of the retry period, so that an unresponsive manager leaves time for another attempt. */
@@ -126,13 +130,12 @@ async function join(
   { csrPem, keyPem, isRetry }: Request,
   { token, availability, log }: JoinOptions,
 ): Promise<JoinOutcome> {
-  const { nodeId, role, certificate, rootCa, managers, loadBalancer, tunnelAddresses, ingressEncryption } =
-    await callUnary(
-      client,
-      NodeIdentityService.join,
-      { token, csr: Buffer.from(csrPem), availability, isRetry },
-      { timeoutMs: CALL_TIMEOUT_MS },
-    );
+  const { nodeId, role, certificate, rootCa, managers, loadBalancer, tunnelAddresses, ...tunnels } = await callUnary(
+    client,
+    NodeIdentityService.join,
+    { token, csr: Buffer.from(csrPem), availability, isRetry },
+    { timeoutMs: CALL_TIMEOUT_MS },
+  );
   const answer = { certificate: certificate.toString(), rootCa: rootCa.toString() };
   let accepted: NodeCertificate;
   try {
@@ -149,7 +152,7 @@ async function join(
     managers: managers.flatMap(({ peer }) => (peer ? [{ nodeId: peer.nodeId, address: peer.addr }] : [])),
     loadBalancer: parseDriverChoice(loadBalancer),
     tunnelAddresses: tunnelAddresses?.split(",").filter((one) => isIP(one)),
-    ingressEncryption,
+    ...tunnels,
   };
 }
 

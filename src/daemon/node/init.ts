@@ -5,10 +5,12 @@ import { ClusterSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { InitClusterRequest, type InitClusterResponse } from "../../api/generated/tswarm/v1/node.js";
 import { encryptionDefaultOf } from "../../model/encryption/default-encryption.js";
 import { DEFAULT_ADDRESS_POOL, INGRESS_LENGTH_LABEL } from "../../model/network/address.js";
+import { DEFAULT_DATA_PATH_PORT } from "../../model/network/data-path.js";
 import type { DriverChoice } from "../../model/network/load-balancing.js";
 import { invalidArgument } from "../../rpc/status-error.js";
 import { addressesToInit } from "../addresses/choose.js";
 import { addressSettings } from "../addresses/follow.js";
+import type { HostAddresses } from "../addresses/host-addresses.js";
 import { hostInterfaces } from "../addresses/interfaces.js";
 import { type ChosenPools, checkAddressPools, checkDataPathPort, choosePools } from "../addresses/pools.js";
 import type { NodeContext } from "../manager/node-manager.js";
@@ -16,6 +18,7 @@ import { withoutAbsent } from "../options.js";
 import { type NodeSettings, newMembership } from "../state/membership.js";
 import { randomId } from "../state/state-directory.js";
 import { newGateway } from "./gateway.js";
+import { initialEncryption } from "./init-encryption.js";
 import { driverSettings } from "./load-balancer.js";
 import type { ClusterNode, EnterCluster } from "./node.js";
 import { requestedAddresses } from "./node-settings.js";
@@ -53,7 +56,14 @@ export async function initCluster(
     notes.push(
       `${addresses.natAddress} is not an address of this host, so tswarm assumes that a router forwards it here (1:1 NAT)`,
     );
-  for (const note of notes) context.log(note);
+  const pooled = chosen ? withPools(request, chosen) : request;
+  const requestFor = (found: HostAddresses): InitClusterRequest => {
+    const first = { ...found, dataPathPort: dataPathPort || DEFAULT_DATA_PATH_PORT };
+    const { labels, note } = initialEncryption(request.spec?.annotations?.labels ?? {}, first);
+    if (note) notes.push(note);
+    for (const line of notes) context.log(line);
+    return { ...withLabels(pooled, labels), dataPathPort: dataPathPort ?? 0 };
+  };
   await enterCluster(
     newMembership(randomId(), "manager", {
       ...settings,
@@ -61,8 +71,7 @@ export async function initCluster(
       ...withoutAbsent<NodeSettings>({ dataPathPort }),
       ...driverSettings(loadBalancer),
     }),
-    (node) =>
-      node.beginCluster({ ...(chosen ? withPools(request, chosen) : request), dataPathPort: dataPathPort ?? 0 }),
+    (node) => node.beginCluster(requestFor),
     gateway,
   );
   return notes;
@@ -71,9 +80,14 @@ export async function initCluster(
 function withPools(request: InitClusterRequest, { pools, maskLength, ingressLength }: ChosenPools): InitClusterRequest {
   const pooled = { ...request, defaultAddrPool: [...pools], defaultAddrPoolMaskLength: maskLength };
   if (ingressLength === undefined) return pooled;
+  return withLabels(pooled, { [INGRESS_LENGTH_LABEL]: String(ingressLength) });
+}
+
+/** Adds labels to the new cluster, unless the client has given them. */
+function withLabels(request: InitClusterRequest, added: Readonly<Record<string, string>>): InitClusterRequest {
   const { annotations } = request.spec ?? {};
-  const labels = { [INGRESS_LENGTH_LABEL]: String(ingressLength), ...annotations?.labels };
-  return { ...pooled, spec: ClusterSpec.fromPartial({ ...request.spec, annotations: { ...annotations, labels } }) };
+  const labels = { ...added, ...annotations?.labels };
+  return { ...request, spec: ClusterSpec.fromPartial({ ...request.spec, annotations: { ...annotations, labels } }) };
 }
 
 export async function initAnswer(node: ClusterNode, notes: readonly string[]): Promise<InitClusterResponse> {

@@ -14,6 +14,7 @@ import { withdrawAfter } from "../identity/withdraw.js";
 import type { NodeContext } from "../manager/node-manager.js";
 import { newMembership, otherManagers } from "../state/membership.js";
 import { newGateway } from "./gateway.js";
+import { checkEncryption, testTunnel } from "./join-encryption.js";
 import { driverSettings } from "./load-balancer.js";
 import { natProblems, natSettings } from "./nat-join.js";
 import type { ClusterNode, EnterCluster } from "./node.js";
@@ -62,7 +63,12 @@ export async function join(
   try {
     const nat = await natSettings(settings, outcome, request.joinToken.trim());
     const membership = newMembership(nodeId, roleName, { ...settings, ...nat, ...driverSettings(loadBalancer) });
-    await enterCluster({ ...membership, ...known }, (node) => node.enter(certificate), gateway);
+    const enter = (node: ClusterNode): Promise<void> =>
+      node.enter(certificate, {
+        beforeAgent: () => checkEncryption(node.underlay, outcome),
+        beforeManager: () => testTunnel(node, outcome),
+      });
+    await enterCluster({ ...membership, ...known }, enter, gateway);
   } catch (error) {
     throw await withdrawAfter(error as Error, outcome, otherManagers({ nodeId, ...known }), log);
   }

@@ -45,6 +45,14 @@ export type EnterCluster = (
   gateway?: NewGateway,
 ) => Promise<void>;
 
+/** The checks of a join. One that throws ends it. */
+export interface JoinChecks {
+  /** Runs when the node has chosen its addresses, and has sent nothing from them. */
+  readonly beforeAgent: () => void;
+  /** Runs while the node can still withdraw, which a member of Raft cannot. */
+  readonly beforeManager: () => Promise<void>;
+}
+
 export class ClusterNode {
   readonly manager: NodeManager;
   readonly #context: NodeContext;
@@ -120,8 +128,9 @@ export class ClusterNode {
    * Starts the node as the first manager of a new cluster.
    * @throws Error with a message of one line; what was already started has to be ended by {@link stop}
    */
-  async beginCluster(request: InitClusterRequest): Promise<void> {
+  async beginCluster(requestFor: (addresses: HostAddresses) => InitClusterRequest): Promise<void> {
     await this.#addresses.init();
+    const request = requestFor(this.#addresses.current!);
     await this.manager.prepare();
     await this.manager.begin({ join: [], forceNewCluster: false }, request);
     const { nodeId } = this.membership;
@@ -129,10 +138,11 @@ export class ClusterNode {
   }
 
   /** Starts the node with the certificate that a cluster has just given to it. @throws as {@link beginCluster} */
-  async enter(certificate: NodeCertificate): Promise<void> {
+  async enter(certificate: NodeCertificate, checks?: JoinChecks): Promise<void> {
     await this.#addresses.init();
+    checks?.beforeAgent();
     await this.manager.prepare();
-    await this.#enter(certificate, { beginsManager: true });
+    await this.#enter(certificate, { beginsManager: true, beforeManager: checks?.beforeManager });
   }
 
   /** Starts the node as its state folder describes it. @throws Error with a message of one line when the agent cannot start */
@@ -182,7 +192,10 @@ export class ClusterNode {
     await this.#identity?.stop();
   }
 
-  async #enter(certificate: NodeCertificate, { beginsManager = false } = {}): Promise<void> {
+  async #enter(
+    certificate: NodeCertificate,
+    { beginsManager = false, beforeManager = async (): Promise<void> => {} } = {},
+  ): Promise<void> {
     const { state, log } = this.#context;
     await this.#store.save(certificate);
     // From here on the node is a member, and a start after a crash continues from this state.
@@ -192,6 +205,7 @@ export class ClusterNode {
     this.#identity!.start();
     // The manager comes last: once it votes, a failure of the agent would cost the cluster a part of its quorum.
     await this.#startAgent();
+    await beforeManager();
     const isManager = beginsManager && this.membership.role === "manager";
     if (isManager && !this.#isStopping) await this.manager.begin(managerStart(this.membership));
     log(`node ${this.membership.nodeId} (${this.hostname}) runs as a ${this.membership.role}`);

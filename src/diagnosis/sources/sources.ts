@@ -4,6 +4,7 @@ import type { Answers, ClusterSnapshot } from "../../operations/snapshot/cluster
 import type { Target, Unanswered } from "../explain/explanation.js";
 import { BACKUPS } from "./backups.js";
 import { DEPLOYMENTS } from "./deployments.js";
+import { ENCRYPTION } from "./encryption.js";
 import { EXPIRING_CLIENTS } from "./expiring-clients.js";
 import { FILLED_COPIES } from "./filled-copies.js";
 import { IMAGES } from "./images.js";
@@ -36,6 +37,7 @@ const SOURCES = {
   holds: HOLDS,
   variables: VARIABLES,
   strategy: STRATEGY,
+  encryption: ENCRYPTION,
   expiringClients: EXPIRING_CLIENTS,
   openDatabases: OPEN_DATABASES,
   reports: REPORTS,

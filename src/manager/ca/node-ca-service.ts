@@ -24,6 +24,7 @@ import { newNode } from "../new-node.js";
 import { type Admission, admit, renewalRefusal } from "./admission.js";
 import { isRequested, issuanceOf, requestedRecord } from "./certificate-record.js";
 import type { CsrQueue } from "./csr-queue.js";
+import { checkDockerAddress } from "./join-addresses.js";
 
 export interface NodeCaOptions extends Dependencies<"store" | "clock" | "random" | "identity" | "log"> {
   readonly csrQueue: CsrQueue;
@@ -93,6 +94,7 @@ export class NodeCaRpcs {
   async #join({ token, csr, availability }: IssueNodeCertificateRequest, peer: string): Promise<string> {
     const { store, random, csrQueue } = this.#options;
     const role = admit(this.#options, token, peer);
+    store.view((read) => checkDockerAddress(read, peer));
     await csrQueue.check(csr.toString("latin1"));
     const nodeId = newObjectId(random);
     return await store.update((tx) => {

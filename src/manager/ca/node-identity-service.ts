@@ -12,11 +12,7 @@ import {
   type WithdrawNodeResponse,
 } from "../../api/generated/tswarm/v1/identity.js";
 import { timestampMs } from "../../api/time.js";
-import { encryptionDefaultOf } from "../../model/encryption/default-encryption.js";
-import { encryptionOf } from "../../model/encryption/network-encryption.js";
-import { dataPathAddress } from "../../model/labels/node-labels.js";
 import { driverChoiceOf } from "../../model/network/load-balancing.js";
-import { isDown } from "../../model/nodes/node-state.js";
 import { partialService } from "../../rpc/partial-service.js";
 import { type CallContext, unary } from "../../rpc/server-call.js";
 import { failedPrecondition, invalidArgument } from "../../rpc/status-error.js";
@@ -33,6 +29,7 @@ import { issuedRecord } from "./certificate-record.js";
 import type { CsrQueue } from "./csr-queue.js";
 import { expiredRenewalRefusal } from "./expired-renewal.js";
 import type { IssueQueue } from "./issue-queue.js";
+import { tunnelsOf } from "./join-addresses.js";
 import { orphanTasks, revokeNode } from "./remove-node.js";
 
 export interface NodeIdentityOptions extends Dependencies<"store" | "random" | "identity" | "log"> {
@@ -166,17 +163,4 @@ export class NodeIdentityRpcs {
     log(`node ${nodeId} has renewed its ${hasExpired ? "expired" : "rejected"} certificate from ${peer}`, "warning");
     return { certificate: Buffer.from(chainPem), rootCa: Buffer.from(rootsPem) };
   }
-}
-
-/** This many nodes show where a cluster's tunnels are. */
-const MAX_TUNNEL_ADDRESSES = 15;
-
-function tunnelsOf(read: StoreReader): Pick<JoinClusterResponse, "tunnelAddresses" | "ingressEncryption"> {
-  const nodes = read.all("node").filter((node) => !isDown(node) && dataPathAddress(node) !== "");
-  const isPending = encryptionDefaultOf(read.all("cluster")[0]?.spec) === "pending";
-  const ingress = isPending ? undefined : read.all("network").find(({ spec }) => spec?.ingress);
-  return {
-    tunnelAddresses: nodes.slice(0, MAX_TUNNEL_ADDRESSES).map(dataPathAddress).join(),
-    ingressEncryption: ingress && (encryptionOf(ingress.spec?.driverConfig?.options) ?? "none"),
-  };
 }

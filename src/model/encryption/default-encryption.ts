@@ -12,6 +12,8 @@ export const ENCRYPTION_DEFAULTS = [...ENCRYPTIONS, "none"] as const;
 export const DEFAULT_ENCRYPTION_LABEL = "tswarm.network-encryption";
 /** Marks a network whose kind of encryption is the cluster's choice, and not that of its creator. */
 export const BY_DEFAULT_LABEL = "tswarm.encrypted-by-default";
+/** Marks a cluster that init has created with the rule of public-traffic.ts. Older and migrated clusters lack it. */
+export const ENCRYPTS_PUBLIC_LABEL = "tswarm.encrypts-public-traffic";
 
 export const DEFAULT_ENCRYPTION_LABELS: readonly Label[] = [
   {
@@ -22,6 +24,7 @@ export const DEFAULT_ENCRYPTION_LABELS: readonly Label[] = [
     parse: oneOf(...ENCRYPTION_DEFAULTS, "pending").parse!,
   },
   internalLabel(BY_DEFAULT_LABEL, "network"),
+  internalLabel(ENCRYPTS_PUBLIC_LABEL, "cluster"),
 ];
 
 export function encryptionDefaultOf(cluster: ClusterSpec | undefined): EncryptionDefault {

@@ -24,7 +24,7 @@ export const LABEL_NAMES: readonly Label[] = [
     tswarm.stack.overrides tswarm.stack.defaults tswarm.stack.no-restart tswarm.stack.stopped-by-user
     tswarm.docker-socket-default com.tswarm.service-digest com.tswarm.sent-while-held`),
   ...named({ places: ["cluster"], isInternal: true }, `tswarm.client. tswarm.dashboard-token. tswarm.ingress-subnet-size
-    tswarm.rehearsal-of`),
+    tswarm.encrypts-public-traffic tswarm.rehearsal-of`),
   ...named({ places: ["secret", "config"], isInternal: true }, `tswarm.stack.version-of`),
   ...named({ places: ["container"], restrictsAccess: true }, `com.tswarm.ipv6-egress tswarm.network-of`),
   ...named({ places: ["network"], isInternal: true }, `tswarm.ipv6-egress-by-default tswarm.dns-closed-by-default

@@ -11,6 +11,11 @@ export function wireguardPort(vxlanPort: number): number {
   return vxlanPort - 1;
 }
 
+/** Names the packets that a firewall has to allow for a kind of encryption. */
+export function encryptedPackets(kind: Encryption, vxlanPort: number): string {
+  return kind === "ipsec" ? "IP protocol 50 (ESP)" : `UDP port ${wireguardPort(vxlanPort)}`;
+}
+
 /** The packets of other nodes that arrive at a node besides VXLAN in the clear. */
 export interface EncryptedTraffic {
   /** Whether IPsec encrypts VXLAN (IP protocol 50). */

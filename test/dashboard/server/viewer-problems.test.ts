@@ -109,6 +109,7 @@ const CLUSTERS: fc.Arbitrary<ClusterObjects> = fc
       }),
       strategy: "spread",
       openDatabases: [],
+      encryption: { isDeclined: false },
       expiringClients: [{ name: "ci", expiresMs: NOW_MS, usedMs: 0 }],
       reports: new Map([[idOf("h1"), { report: HealthReport.fromPartial(report), askedMs: 0, answeredMs: 0 }]]),
     };

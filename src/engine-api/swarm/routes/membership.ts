@@ -29,9 +29,7 @@ const NOT_MEMBER = "This node is not part of a swarm";
 const JOINING =
   'Timeout was reached before node joined. The attempt to join the swarm will continue in the background. Use the "docker info" command to see the current swarm status of your node.';
 
-/** After this time the client is told that joining continues in the background. Docker waits equally long. */
-const JOIN_TIMEOUT_MS = 20_000;
-/** The timeout of init, leave and unlock. It is generous, because they wait for a manager to start or for the node's tasks to stop. */
+/** The timeout of init, join, leave and unlock. It is generous, because they wait for a manager to start, for a tunnel, or for the node's tasks to stop. */
 const LIFECYCLE_TIMEOUT_MS = 120_000;
 
 /** The codec of a node's address, which may have the scheme of Docker's own addresses. */
@@ -137,7 +135,7 @@ export const membershipHandlers: Handlers = {
     const request = { ...given, remoteAddrs: given.remoteAddrs.map(withPort) };
     const node = cluster.node();
     try {
-      await becomeMember(node, () => node.call(LocalNodeService.join, request, JOIN_TIMEOUT_MS));
+      await becomeMember(node, () => node.call(LocalNodeService.join, request, LIFECYCLE_TIMEOUT_MS));
     } catch (error) {
       throw error instanceof TimeoutError ? new ApiError(503, JOINING) : error;
     }
