@@ -36,12 +36,15 @@ export function withPublicHosts(
 ): Promise<void> {
   return withCluster(t, tag, PUBLIC_HOSTS, async (cluster) => {
     cluster.control(["init", "--advertise-addr", "eth0", ...PATIENT_FLAGS, ...ENCRYPTION_INIT_FLAGS]);
-    const connection = openConnection({ kind: "unix", path: cluster.socket }, { timeoutMs: TIMEOUT_MS });
-    try {
-      const { signal } = new AbortController();
-      await work(cluster, (options) => settleEncryption(connection, { say: t.log, signal, ...options }));
-    } finally {
-      connection.close();
-    }
+    // Each run has its own connection, because the manager closes one that the test's blocking commands leave unanswered.
+    await work(cluster, async (options) => {
+      const connection = openConnection({ kind: "unix", path: cluster.socket }, { timeoutMs: TIMEOUT_MS });
+      try {
+        const { signal } = new AbortController();
+        return await settleEncryption(connection, { say: t.log, signal, ...options });
+      } finally {
+        connection.close();
+      }
+    });
   });
 }
