@@ -137,8 +137,9 @@ kernelTest.serial(
     withCluster(t, "pi", PUBLIC_HOSTS, async (cluster) => {
       const begun = cluster.outcome(["init", "--advertise-addr", "eth0", ...PATIENT_FLAGS]);
       t.regex(oneLine(begun.stderr), /networks are encrypted with WireGuard, .* must allow UDP port 4788/);
-      await cluster.until("the first node is on the ingress network", () =>
-        cluster.run("host1", ["ip", "link", "show", "type", "wireguard"]).includes("UP"),
+      await cluster.until(
+        "the first node listens for WireGuard",
+        () => cluster.run("host1", ["ss", "--udp", "--listening", "--no-header", "sport = :4788"]) !== "",
       );
       const token = cluster.control(["join-token", "--quiet", "manager"]).trim();
       const join = () =>
