@@ -22,6 +22,7 @@ import { lostPacketProblems } from "./network/lost-packets.js";
 import { lostTcpProblems } from "./network/lost-tcp-problems.js";
 import { missedNameProblems } from "./network/missed-names.js";
 import { nameServerProblems } from "./network/name-servers.js";
+import { takenPortProblems } from "./network/taken-ports.js";
 import { diskProblems } from "./nodes/disk-problems.js";
 import { hostResourceProblems } from "./nodes/host-resources.js";
 import { restoredDrainProblems } from "./nodes/recovered-nodes.js";
@@ -182,6 +183,7 @@ export const KINDS = table({
   "node-firewall": {},
   "node-route": { inReports: routeFaultProblems, leastAgeMs: 10_000 },
   "port-closed": { inReports: closedPortProblems },
+  "port-taken": { inReports: takenPortProblems },
   "packet-loss": { inReports: packetLossProblems, leastAgeMs: 20_000 },
 });
 

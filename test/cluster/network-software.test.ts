@@ -14,7 +14,7 @@ const dnsmasq = (answer: string, ...flags: readonly string[]) => [
   ...[`--address=/#/${answer}`, ...flags],
 ];
 
-test.serial("a published port 53 leaves the host its resolver, and warns of a program on 127.0.0.1", async (t) => {
+test.serial("a published port 53 leaves the host its resolver, and a program on 127.0.0.1 its port", async (t) => {
   await withCluster(t, "nd", { hosts: [HOST], isFresh: true }, async (cluster) => {
     const listenAt = (address: string, ...flags: readonly string[]) =>
       cluster.spawn(HOST, dnsmasq("192.0.2.1", `--listen-address=${address}`, "--bind-interfaces", ...flags));
@@ -30,9 +30,10 @@ test.serial("a published port 53 leaves the host its resolver, and warns of a pr
     await until("127.0.0.53", "192.0.2.1");
     cluster.control(["init"]);
 
-    const ports = ["53:53/udp", "53:53/tcp", "5300:53/udp"].flatMap((port) => ["--publish", port]);
-    const created = cluster.outcome(["service", "create", "--name", "dns", ...ports, "--", ...dnsmasq("192.0.2.2")]);
-    t.deepEqual(created.stderr.match(/port \S+ now goes to the service/g), ["port 5300/udp now goes to the service"]);
+    const create = ["service", "create", "--name", "dns", "--publish", "53:53/udp", "--publish", "53:53/tcp"];
+    const refused = cluster.outcome([...create, "--publish", "5300:53/udp", "--", ...dnsmasq("192.0.2.2")]);
+    t.regex(refused.stderr, /port 5300\/udp would take the connections/);
+    cluster.control([...create, "--", ...dnsmasq("192.0.2.2")]);
     for (const address of [cluster.host(HOST).address, "127.0.0.1", "127.0.1.1"]) await until(address, "192.0.2.2");
     t.deepEqual([answerAt("127.0.0.53"), answerAt("127.0.0.53", "+tcp")], ["192.0.2.1", "192.0.2.1"]);
     listenAt("127.0.0.54");

@@ -18,7 +18,7 @@ services:
 volumes: { data: {}, files: {} }
 `;
 
-test("a container's database is never joined by a second server, and its volumes and ports are named", async (t) => {
+test("a container's database is never joined by a second server, its volumes are named, and its ports are refused", async (t) => {
   await withCluster(t, "sc", { hosts: ["host1", "host2"], engines: {}, timeoutMs: 120_000 }, async (cluster) => {
     const tsctl = (line: string) => cluster.outcome(line.split(" "));
     const dockerAt = (socket: string, line: string) =>
@@ -49,18 +49,26 @@ test("a container's database is never joined by a second server, and its volumes
       t.is(status, 1);
     }
     t.is(tsctl("service ls --quiet").stdout, "");
-    const taken = /port 8080\/tcp is already published by container shop-web-1 on node host2/;
-    t.regex(
-      docker("service create --detach --no-resolve-image --name web --replicas 0 -p 8080:80 app:1").stderr,
-      taken,
+    const taken = /port 8080\/tcp would take the connections of container shop-web-1 on node host2/;
+    const web = "service create --detach --no-resolve-image --name web --replicas 0 -p 8080:80 app:1";
+    t.regex(docker(web).stderr, taken);
+    t.regex(oneLine(tsctl(deploy).stderr), taken);
+    engine("rm --force shop-web-1");
+    t.is(docker(web).status, 0);
+    const run = (port: string) => docker(`run --rm --publish ${port} app:1 true`);
+    await cluster.until("a container is refused beside the service", () =>
+      /Bind for 127.0.0.1:8080 failed: port is already allocated; service web /.test(run("127.0.0.1:8080:80").stderr),
     );
+    t.like(run("127.0.0.1:8081:80"), { status: 0 });
+    t.like(run("8080:80/udp"), { status: 0 });
     tsctl("service rm web");
+    t.like(run("127.0.0.1:8080:80"), { status: 0 });
+    engine(`${up} --name shop-web-1 -v shop_files:/files app:1`);
 
     engine("stop -t 0 shop-db-1");
     const { status, stderr } = tsctl(`${deploy} --strict`);
     t.regex(stderr, /shop-db-1 on node host2 is stopped, but when the Docker Engine restarts, it will start/);
     t.regex(stderr, /shop-web-1 on node host2 does not belong to a service, and can also write to volume shop_files/);
-    t.regex(stderr, taken);
     t.is(status, 1);
     engine("rm --force shop-db-1 shop-web-1");
     cluster.control(`${deploy} --strict`.split(" "));

@@ -1,21 +1,11 @@
 /** Tests a cluster that is created on a LAN with the subnet that its networks would use by default. */
-import { type ChildProcess, execFileSync, spawn, spawnSync } from "node:child_process";
-import { once } from "node:events";
-import test, { type ExecutionContext } from "ava";
+import { execFileSync, spawnSync } from "node:child_process";
+import test from "ava";
 import { inNamespaceCommand } from "../../scripts/fabric/host-fabric.js";
 import { until } from "../../scripts/fabric/poll.js";
 import { type DaemonHost, DaemonHosts } from "./daemon-host.js";
 
 const SERVER = 'require("http").createServer((q, r) => r.end("hello\\n")).listen(80)';
-
-/** Starts an HTTP server on the host that is unrelated to the cluster. */
-function listener(t: ExecutionContext, namespace: string, port: number): ChildProcess {
-  const program = `require("http").createServer((q, r) => r.end("another\\n")).listen(${port}, () => console.log("listens"))`;
-  const [command, ...args] = inNamespaceCommand(namespace, [process.execPath, "-e", program]);
-  const child = spawn(command!, args, { stdio: ["ignore", "pipe", "inherit"] });
-  t.teardown(() => child.kill());
-  return child;
-}
 
 /** Gives a host an address in another LAN. */
 function joinLan(namespace: string, prefix: string): void {
@@ -29,15 +19,11 @@ test("a machine of a LAN that is 10.0.0.0/24 reaches a published port", async (t
   for (const [index, { host }] of [node!, neighbour!].entries()) {
     joinLan(host.namespace, `10.0.0.${index + 1}/24`);
   }
-  const before = listener(t, node!.host.namespace, 8080);
-  await once(before.stdout!, "data");
   await node!.start();
   const { notes } = await node!.node.init({ advertiseAddr: "10.0.0.1" });
   t.deepEqual(notes, ["using the address pool 10.128.0.0/9, because this host's routes overlap 10.0.0.0/8"]);
   const service = ["--detach", "--name", "web", "-p", "8080:80", "--", "node", "-e", SERVER];
-  const taken = "port 8080/tcp now goes to the service instead of the program listening on h1";
-  t.true(tsctl(node!, "service", "create", ...service).endsWith(`${taken}\n`));
-  t.true(tsctl(node!, "service", "ls").endsWith(`web: ${taken}\n`));
+  tsctl(node!, "service", "create", ...service);
   const curl = ["curl", "--silent", "--fail", "--max-time", "2", "http://10.0.0.1:8080"];
   const ask = inNamespaceCommand(neighbour!.host.namespace, curl);
   await until("the neighbour is answered by the service", () => {
@@ -47,11 +33,6 @@ test("a machine of a LAN that is 10.0.0.0/24 reaches a published port", async (t
       return false;
     }
   });
-  t.true(
-    tsctl(node!, "net", "inspect", "--no-trunc", "web").includes(
-      "the host's own listener on this port gets no traffic",
-    ),
-  );
 });
 
 /** Runs tsctl on the manager's host. @returns its standard output and standard error */

@@ -40,6 +40,7 @@ export class Ipv6Clients {
   #worker: Worker | undefined;
   #ports = NONE;
   #isStopped = false;
+  #applied: Promise<unknown> | undefined;
   readonly #wanted = new LastResult<ProxiedPorts>();
   readonly #isRestricting = new LastResult<boolean>();
   #warnings: readonly string[] = [];
@@ -72,11 +73,8 @@ export class Ipv6Clients {
 
   /** Resolves when the proxy listens on the ports that are published now, and on no others. */
   async update(): Promise<void> {
-    const before = this.#ports;
     this.#poll();
-    if (this.#ports === before || !this.#worker) return;
-    // The next poll starts a proxy that has failed again.
-    await once(this.#worker, "message", { signal: AbortSignal.timeout(POLL_INTERVAL_MS) }).catch(() => {});
+    await this.#applied;
   }
 
   #poll(): void {
@@ -99,6 +97,8 @@ export class Ipv6Clients {
     if (ports.lists) this.#listTimer = setInterval(() => this.#poll(), LIST_INTERVAL_MS).unref();
     this.#worker ??= this.#startWorker();
     this.#worker.postMessage(ports);
+    // The next poll starts a proxy that has failed again.
+    this.#applied = once(this.#worker, "message", { signal: AbortSignal.timeout(POLL_INTERVAL_MS) }).catch(() => {});
   }
 
   #startWorker(): Worker {

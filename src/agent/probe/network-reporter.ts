@@ -1,5 +1,5 @@
 /** Runs the periodic checks of a node's network, and assembles its part of the node's report. */
-import type { PathLoss } from "../../api/generated/tswarm/v1/network_report.js";
+import type { HostSocket, PathLoss } from "../../api/generated/tswarm/v1/network_report.js";
 import type { HealthReport } from "../../api/generated/tswarm/v1/node_reports.js";
 import { everyTick } from "../../async/shared-tick.js";
 import type { NameServer } from "../dns/name-server.js";
@@ -23,6 +23,7 @@ export interface NetworkReporterOptions {
   readonly network: Pick<PathSources, "networks" | "tasks">;
   readonly endpoints: () => PathSources["endpoints"];
   readonly members: () => MembersView;
+  readonly takenSockets: () => HostSocket[];
 }
 
 const CHECK_INTERVAL_MS = 10_000;
@@ -67,6 +68,7 @@ export class NetworkReporter {
     const network = {
       routeFaults: routes.faults,
       closedPorts: [...closedPorts],
+      takenSockets: { all: this.#options.takenSockets() },
       losses: pathLosses(view),
       ambiguousNames: names.ambiguousNames(),
       nameServers: names.upstreams.report(),

@@ -1,7 +1,7 @@
 /** Serves the calls that create, list and remove the volumes of this node. */
 
 import { status } from "@grpc/grpc-js";
-import { type NodeVolume, VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
+import { type FindUsersResponse, type NodeVolume, VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
 import { timestampOf } from "../../api/time.js";
 import { volumeLabelRefusal } from "../../model/labels/label-faults.js";
 import { hostAccessRefusal, volumeHostAccess } from "../../model/privileges/host-access.js";
@@ -28,9 +28,13 @@ const CODES: Readonly<Record<VolumeProblem, status>> = {
 
 /**
  * @param noHostAccess whether only plain volumes may be created
- * @param listeners returns the ports of the host's own programs
+ * @param listenersAt says where the host's own programs listen
  */
-export function volumeAccess(volumes: NodeVolumes, noHostAccess = false, listeners = () => ""): readonly CallHandler[] {
+export function volumeAccess(
+  volumes: NodeVolumes,
+  noHostAccess = false,
+  listenersAt?: (ports: readonly string[]) => Promise<Omit<FindUsersResponse, "containers">>,
+): readonly CallHandler[] {
   const { create, list, remove } = VolumeAccessService;
   return [
     unaryHandler(create, async ({ name, driver, options, labels }) => {
@@ -83,7 +87,8 @@ export function volumeAccess(volumes: NodeVolumes, noHostAccess = false, listene
     }),
     unaryHandler(VolumeAccessService.findUsers, async (question) => ({
       containers: await withStatusErrors(volumes.standaloneUsers(question)),
-      listeners: listeners(),
+      listeners: "",
+      ...(await listenersAt?.(question.ports)),
     })),
   ];
 }

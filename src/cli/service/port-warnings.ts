@@ -1,36 +1,16 @@
-/**
- * Finds published ports that do not do what people may expect: those that programs on the nodes' hosts also listen at, which no longer get
- * connections there and are not told, and those on an address that no node has.
- */
+/** Finds published ports that do not do what people may expect, such as those on an address that no node has. */
 
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import {
-  type PortConfig,
-  PortConfig_PublishMode as PublishMode,
-} from "../../api/generated/docker/swarmkit/v1/types.js";
-import { isDockerNode, LISTENERS_LABEL } from "../../model/labels/node-labels.js";
+import type { PortConfig } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { isDockerNode } from "../../model/labels/node-labels.js";
 import { isInterface } from "../../model/ports/host-address.js";
-import { describeShadowedPort, shadowedPorts } from "../../model/ports/host-listeners.js";
 import { portKey, restrictionOf, restrictsPorts } from "../../model/ports/publish-label.js";
 import { openAddresses } from "../../model/ports/publish-nodes.js";
 import type { Connection } from "../../operations/connection.js";
 import { listNodes, nodeName } from "../../operations/objects.js";
 import type { Invocation } from "../invocation.js";
 import { visible } from "../render/table.js";
-import { protocolName } from "../values/port.js";
-
-/** Returns a line for each of a service's ports that is taken over. Ports in host mode only concern the one host where a task runs. */
-export function takenPorts(ports: readonly PortConfig[], nodes: readonly Node[]): readonly string[] {
-  const published = ports
-    .filter(({ publishMode, publishedPort }) => publishMode === PublishMode.INGRESS && publishedPort > 0)
-    .map(({ protocol, publishedPort }) => ({ protocol: protocolName(protocol), port: publishedPort }));
-  const hosts = nodes.map((node) => ({
-    name: nodeName(node),
-    listeners: node.description?.engine?.labels[LISTENERS_LABEL],
-  }));
-  return [...shadowedPorts(published, hosts)].map(([port, names]) => describeShadowedPort(port, names));
-}
 
 /** Returns the lines about some ports of a service that follow from what the nodes report. */
 export function portWarnings(
@@ -43,10 +23,6 @@ export function portWarnings(
   const named = new Set(nodes.length === 0 ? [] : ports.flatMap((port) => addressesOf(port) ?? []));
   const absent = [...named].filter((address) => nodes.every((node) => openAddresses(node, [address])?.length === 0));
   return [
-    ...takenPorts(
-      ports.filter((port) => !addressesOf(port)),
-      nodes,
-    ),
     ...absent.map((address) => {
       const what = isInterface(address) ? "the interface" : address.includes("/") ? "an address in" : "the address";
       return `no node has ${what} ${address}; the ports stay closed on that address until a node has it`;
@@ -81,10 +57,7 @@ export async function warnOfPorts(
   };
   const known = new Set(before?.endpoint?.ports.map(keyIn(before)));
   const key = keyIn(spec);
-  const isRestricted = restrictsPorts(spec);
-  const fresh = (spec?.endpoint?.ports ?? []).filter(
-    (port) => (port.publishedPort > 0 || isRestricted) && !known.has(key(port)),
-  );
+  const fresh = restrictsPorts(spec) ? (spec?.endpoint?.ports ?? []).filter((port) => !known.has(key(port))) : [];
   if (fresh.length === 0) return;
   for (const line of portWarnings(fresh, spec, await listNodes(connection))) {
     if (!said.some((text) => text.endsWith(line))) terminal.writeError(`${visible(line)}\n`);

@@ -4,15 +4,21 @@ import type { TakenPorts } from "../../agent/attachments/node-ports.js";
 import type { ClusterView } from "../../agent/cluster-view.js";
 import type { ProxiedPorts } from "../../agent/ipv6-clients/port-proxy.js";
 import { HostReachReader } from "../../agent/network/kernel/host-reach.js";
-import { hostListeningPorts, hostServicePorts } from "../../agent/network/kernel/listening-ports.js";
+import { hostListeningPorts, hostServicePorts, hostSockets } from "../../agent/network/kernel/listening-ports.js";
 import type { LocalTask } from "../../agent/network/local-task.js";
 import { hasIpv6Egress } from "../../agent/network/wanted/ipv6-egress.js";
 import { transportProtocol } from "../../agent/network/wanted/virtual-services.js";
+import type { HostSocket } from "../../api/generated/tswarm/v1/network_report.js";
 import type { ForwardedIpv6, PublishedService } from "../../api/generated/tswarm/v1/node.js";
 import { LastResult } from "../../async/last-result.js";
 import { PROXY_PORTS } from "../../model/ingress/proxy-ports.js";
-import { formatListeners } from "../../model/ports/host-listeners.js";
-import { rowPorts } from "../../model/ports/publish-rows.js";
+import { formatListeners, takesSocket } from "../../model/ports/host-listeners.js";
+import { portRanges } from "../../model/ports/port-ranges.js";
+import { type RowPort, rowPorts } from "../../model/ports/publish-rows.js";
+import { interfaceAddresses } from "./interface-addresses.js";
+
+/** The most sockets that a node reports as taken. */
+const MAX_TAKEN = 64;
 
 export interface PortSources {
   readonly view: () => ClusterView;
@@ -100,17 +106,55 @@ export class PortsInUse {
     return formatListeners(hostServicePorts(this.#sources.dataPathPort, this.#portsOfProxies));
   }
 
+  /** Returns where the host's programs, and the containers for which this node publishes ports, listen. @param keys such as "5432/tcp" */
+  socketsAt(keys: readonly string[]): HostSocket[] {
+    const asked = new Set(keys);
+    const containers = this.#sources.tasks().filter(({ serviceId }) => serviceId === "");
+    const ofContainers = containers.flatMap(({ name: container, hostPorts }) =>
+      hostPorts.map((one) => ({ port: keyOf(one), address: one.hostAddress ?? "0.0.0.0", container })),
+    );
+    return [...ofContainers.filter(({ port }) => asked.has(port)), ...this.#programsAt(keys)];
+  }
+
+  /**
+   * Returns the sockets of programs whose connections go to a service. Of a range, only the first port is looked at.
+   * @param serviceId "" for all services
+   */
+  takenSockets(serviceId = ""): HostSocket[] {
+    const { view, tasks } = this.#sources;
+    const publishers = [
+      ...[...view().services.values()].map((row) => ({
+        id: row.serviceId,
+        ports: rowPorts(row),
+        isNative: row.hasNativeIpv6,
+      })),
+      ...tasks().map((task) => ({ id: task.serviceId, ports: task.hostPorts, isNative: task.hasNativePorts })),
+    ].filter(({ id }) => id !== "" && (serviceId === "" || id === serviceId));
+    const published = publishers.flatMap(({ ports, isNative = false }) =>
+      portRanges<NumberedPort>(ports).map(({ addresses, ...port }) => ({ key: keyOf(port), addresses, isNative })),
+    );
+    const byKey = Map.groupBy(published, ({ key }) => key);
+    const sockets = this.#programsAt([...byKey.keys()]);
+    const own = sockets.length > 0 ? interfaceAddresses() : [];
+    const taken = sockets.filter(({ port, address }) => byKey.get(port)!.some((one) => takesSocket(one, address, own)));
+    return taken.slice(0, MAX_TAKEN);
+  }
+
   /** Returns a line for each published port that hides a program of the host. @param serviceId "" for all services */
   hidden(serviceId: string): readonly string[] {
-    const listening = new Set(this.hostListeners.split(","));
-    return [...this.#sources.view().services.values()]
-      .filter((row) => serviceId === "" || row.serviceId === serviceId)
-      .flatMap(({ ports }) => ports)
-      .filter(({ protocol, publishedPort }) => listening.has(`${protocol.toLowerCase()}/${publishedPort}`))
-      .map(
-        ({ protocol, publishedPort }) =>
-          `:${publishedPort}/${protocol.toLowerCase()} → the host's own listener on this port gets no traffic`,
-      );
+    const ports = new Set(this.takenSockets(serviceId).map(({ port }) => port));
+    return [...ports].map((port) => `:${port} → the host's own listener on this port gets no traffic`);
+  }
+
+  #programsAt(keys: readonly string[]): HostSocket[] {
+    return (["tcp", "udp"] as const).flatMap((protocol) => {
+      const ports = new Set(keys.flatMap((key) => (key.endsWith(`/${protocol}`) ? Number.parseInt(key, 10) : [])));
+      if (protocol === "tcp" && this.#sources.ingress?.()?.isRunning)
+        for (const port of PROXY_PORTS) ports.delete(port);
+      const relayed = new Set(this.#proxiedPorts(protocol));
+      const found = hostSockets(protocol, ports, relayed);
+      return found.map(({ address, port }) => ({ port: `${port}/${protocol}`, address, container: "" }));
+    });
   }
 
   get #portsOfProxies(): Readonly<Record<"tcp" | "udp", readonly number[]>> {
@@ -132,4 +176,10 @@ export class PortsInUse {
     const { [protocol]: open, bound = [] } = this.#sources.proxied();
     return [...open, ...bound.filter((one) => one.protocol === protocol).map(({ port }) => port)];
   }
+}
+
+type NumberedPort = Pick<RowPort, "protocol" | "publishedPort" | "targetPort" | "addresses">;
+
+function keyOf({ protocol, publishedPort }: Pick<RowPort, "protocol" | "publishedPort">): string {
+  return `${publishedPort}/${protocol.toLowerCase()}`;
 }

@@ -17,6 +17,7 @@ import { withInternalDns } from "../../model/network/internal-dns.js";
 import { asAnsweringOnly } from "../../model/network/internal-tasks.js";
 import { withEgressDecision } from "../../model/network/ipv6-egress.js";
 import { hasLostNetworks, reservedAddresses, withSharedAddress } from "../../model/network/slot-addresses.js";
+import { reportedListeners } from "../../model/ports/host-listeners.js";
 import { withPublishLabel } from "../../model/ports/publish-rows.js";
 import { inRehearsal } from "../../model/rehearsal.js";
 import type { Refusal } from "../../model/status/refusal.js";
@@ -122,7 +123,9 @@ export function serviceRules({ ingressId, localIds, ports }: AllocationContext):
       });
       const spec = service.spec?.endpoint;
       // Ports are allocated last, because this takes effect at once.
-      const granted = ports.allocate(service.id, spec?.ports ?? [], service.endpoint?.ports ?? []);
+      const granted = ports.allocate(service.id, spec?.ports ?? [], service.endpoint?.ports ?? [], () =>
+        read.all("node").flatMap(reportedListeners),
+      );
       return {
         allocation: virtualIps,
         write: (current) =>

@@ -31,6 +31,7 @@ export class PublishedPorts {
    * Allocates the ports of a service's specification. Ports that the service held and no longer needs are released.
    * @param wanted the ports of the specification; undefined keeps everything as it is
    * @param current the ports that the service has so far; a port without a chosen number keeps its number
+   * @param listened returns the ports of the hosts' programs, such as "tcp/30000", which are not chosen
    * @returns the ports with their numbers
    * @throws AllocationError when a port is not available; nothing has changed then
    */
@@ -38,6 +39,7 @@ export class PublishedPorts {
     serviceId: string,
     wanted: readonly PortConfig[] | undefined,
     current: readonly PortConfig[],
+    listened: () => readonly string[] = () => [],
   ): readonly PortConfig[] {
     if (wanted === undefined) return current;
     const granted = new Map<PortConfig, PortConfig>();
@@ -49,10 +51,15 @@ export class PublishedPorts {
     };
     const allocated = wanted.filter(isAllocated);
     for (const port of allocated) if (port.publishedPort > 0) claim(port, port.publishedPort);
+    let ofPrograms: ReadonlySet<string> | undefined;
+    const isAvoided = (protocol: Protocol, number: number) => {
+      ofPrograms ??= new Set(listened());
+      return claimed.has(portKey(protocol, number)) || ofPrograms.has(`${Protocol[protocol]?.toLowerCase()}/${number}`);
+    };
     const sticky = wanted.length === current.length;
     for (const port of allocated.filter(({ publishedPort }) => publishedPort === 0)) {
       const kept = sticky ? keptNumber(port, current, claimed) : undefined;
-      claim(port, kept ?? this.#nextDynamic(port.protocol, claimed));
+      claim(port, kept ?? this.#nextDynamic(port.protocol, isAvoided));
     }
     const result = wanted.map((port) => granted.get(port) ?? port);
     this.#hold(serviceId, result);
@@ -113,11 +120,11 @@ export class PublishedPorts {
     }
   }
 
-  #nextDynamic(protocol: Protocol, claimed: ReadonlySet<string>): number {
+  #nextDynamic(protocol: Protocol, isAvoided: (protocol: Protocol, number: number) => boolean): number {
     const space = this.#space(protocol);
     const free = (from: number, end: number) => {
       let candidate = space.taken.nextAbsent(from, end);
-      while (candidate !== undefined && claimed.has(portKey(protocol, candidate))) {
+      while (candidate !== undefined && isAvoided(protocol, candidate)) {
         candidate = space.taken.nextAbsent(candidate + 1, end);
       }
       return candidate;

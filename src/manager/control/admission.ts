@@ -2,6 +2,7 @@
 
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceWriteResponse } from "../../api/generated/tswarm/v1/service_images.js";
+import { SSH_PORT_TAKEN_LABEL } from "../../model/ports/ssh-port.js";
 import { withStoredForm } from "../../model/task-meaning.js";
 import type { StoreReader } from "../../store/tables.js";
 import { requireLevel } from "../cluster-level.js";
@@ -14,7 +15,7 @@ import { atVersion, findService } from "./context.js";
 import type { AdmissionStep, ControlFeature, ServiceWrite } from "./hooks.js";
 import { WITH_ROLLBACK, WRITTEN } from "./hooks.js";
 import { beginTrials, withDueUpdate } from "./unfinished-update.js";
-import { checkRemoteLogin, SSH_PORT_TAKEN_LABEL } from "./validation/endpoint-spec.js";
+import { checkRemoteLogin } from "./validation/endpoint-spec.js";
 import { checkReferences } from "./validation/service-references.js";
 import { checkServiceSpec } from "./validation/service-spec.js";
 

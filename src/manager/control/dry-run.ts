@@ -114,7 +114,7 @@ async function checkAndAdvise(request: CheckChangesRequest, context: ControlCont
   };
   for (const feature of features.all) {
     const leader = feature.adviseOn && leaderPart?.(feature);
-    if (leader) warnings.push(...(await feature.adviseOn!(changes, leader, refuse)));
+    if (leader) warnings.push(...(await feature.adviseOn!(changes, leader, refuse, request)));
   }
   return { ...answer, refusals, routes: { ...answer.routes, warnings } };
 }

@@ -3,6 +3,7 @@
 import type { Network, Secret, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ClusterSpec, ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { Version } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { CheckChangesRequest } from "../../api/generated/tswarm/v1/planner.js";
 import type { ImageReport, ServiceWrite as WriteRequest } from "../../api/generated/tswarm/v1/service_images.js";
 import type { Clock } from "../../async/clock.js";
 import type { ServiceVersion } from "../../model/updates/last-converged.js";
@@ -128,6 +129,7 @@ export interface ControlFeature<Leader = unknown> extends SpecRules {
     changes: readonly SpecChange[],
     leader: Leader,
     refuse: (service: string, reason: string) => void,
+    request: CheckChangesRequest,
   ): Promise<readonly string[]>;
   /** Lists the earlier versions of a service that the feature keeps. */
   keptVersions?(read: StoreReader, service: Service): readonly ServiceVersion[];

@@ -44,7 +44,7 @@ export const ANONYMOUS_DATA_LABEL = "tswarm.anonymous-data";
 /** The TCP ports by which the host's sshd is reached, "22" or "22,2222"; absent where there are none. */
 export const SSH_PORTS_LABEL = "tswarm.ssh-ports";
 
-/** The ports on which programs of the host listen, "tcp/22,udp/53". A service that publishes such a port takes it from them. */
+/** The ports on which programs of the host listen, "tcp/22,udp/53". */
 export const LISTENERS_LABEL = "tswarm.listeners";
 /** The destinations of the host's routes, "10.0.0.0/16,192.168.1.0/24". No network should have such addresses. */
 export const ROUTES_LABEL = "tswarm.routes";

@@ -1,10 +1,19 @@
-/** Finds ports that programs of a host listen at and that the cluster publishes as well: there the cluster answers in the program's place. */
+/** Decides which sockets of a host lose their connections to a published port. The module is pure. */
+import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { LISTENERS_LABEL } from "../labels/node-labels.js";
+import { scopeOf } from "../network/address.js";
+import { bracketed, coversAddress, type InterfaceAddress } from "./host-address.js";
 
-export interface ProtocolPort {
-  /** The protocol: "tcp", "udp" or "sctp". */
-  readonly protocol: string;
-  readonly port: number;
+/** Where and how a port is published. */
+export interface Publication {
+  /** Undefined for all addresses. */
+  readonly addresses: readonly string[] | undefined;
+  readonly isNative: boolean;
 }
+
+/** The address of a socket of which only the port is known. */
+export const UNKNOWN_ADDRESS = "";
+export const LOCALHOST = "127.0.0.1";
 
 /** The most ports that a node reports, which keeps the label in its replicated node object below 3 KB. Conflicts on further ports go unreported. */
 const MAX_PORTS = 256;
@@ -17,25 +26,40 @@ export function formatListeners(ports: Readonly<Record<"tcp" | "udp", Iterable<n
   return all.slice(0, MAX_PORTS).join(",");
 }
 
-/** Finds the published ports that programs of hosts listen at. @returns for each such port the names of the hosts */
-export function shadowedPorts<Port extends ProtocolPort>(
-  published: readonly Port[],
-  hosts: readonly { readonly name: string; readonly listeners: string | undefined }[],
-): ReadonlyMap<Port, readonly string[]> {
-  const listening = hosts.map(({ name, listeners = "" }) => ({ name, ports: new Set(listeners.split(",")) }));
-  const taken = new Map<Port, readonly string[]>();
-  for (const port of published) {
-    const key = `${port.protocol}/${port.port}`;
-    const names = listening.filter(({ ports }) => ports.has(key)).map(({ name }) => name);
-    if (names.length > 0) taken.set(port, names);
-  }
-  return taken;
+/** Returns the entries of that label. */
+export function reportedListeners({ description }: Node): readonly string[] {
+  return description?.engine?.labels[LISTENERS_LABEL]?.split(",") ?? [];
 }
 
-/** Describes in one line which program's port the service has taken over. */
-export function describeShadowedPort({ protocol, port }: ProtocolPort, hosts: readonly string[]): string {
-  const [first, second, ...others] = hosts;
-  const more = others.length > 0 ? ` and ${others.length} more` : "";
-  const where = `${[first, second].filter(Boolean).join(second && !more ? " and " : ", ")}${more}`;
-  return `port ${port}/${protocol} now goes to the service instead of the program listening on ${where}`;
+/**
+ * Returns whether a published port gets connections that are meant for a socket with the same protocol and number.
+ * @param bound the socket's address
+ * @param own the addresses of its host
+ */
+export function takesSocket(
+  { addresses, isNative }: Publication,
+  bound: string,
+  own: readonly InterfaceAddress[],
+): boolean {
+  if (bound === UNKNOWN_ADDRESS) return !addresses;
+  const scope = scopeOf(bound);
+  const isIpv6 = bound.includes(":");
+  // The relay cannot listen where a program does.
+  if (isIpv6 && (!isNative || scope === "host" || scope === "link")) return false;
+  if (scope === "multicast") return false;
+  if (scope === "host" && bound !== LOCALHOST) return addresses?.includes(bound) ?? false;
+  if (!addresses) return true;
+  // On the loopback's interface, a port takes the host's own calls of all its addresses.
+  if (!isIpv6 && addresses.includes("lo")) return true;
+  const loopback = [LOCALHOST, ...addresses.filter((address) => /^127[\d.]+$/.test(address))];
+  const known = [...own, ...[...loopback, bound].map((address) => ({ interfaceName: "", address }))];
+  const isOfFamily = (address: string) => address.includes(":") === isIpv6 && address !== "::1";
+  const served = known.filter(({ address }) => (scope === "unspecified" ? isOfFamily(address) : address === bound));
+  return served.some((one) => addresses.some((address) => coversAddress(address, one)));
+}
+
+/** Writes "127.0.0.1:5432", or "port 5432" if the address is not known. @param port such as "5432/tcp" */
+export function socketText({ address, port }: { readonly address: string; readonly port: string }): string {
+  const number = Number.parseInt(port, 10);
+  return address === UNKNOWN_ADDRESS ? `port ${number}` : `${bracketed(address)}:${number}`;
 }

@@ -107,3 +107,9 @@ test("a restored service that conflicts in one port keeps its others", (t) => {
   t.notThrows(() => ports.allocate("c", [port(8081)], []));
   t.throws(() => ports.allocate("c", [port(8080)], []), { message: "port 8080/tcp is already published by service a" });
 });
+
+test("a port that a host's program listens on is not chosen", (t) => {
+  const wanted = [PortConfig.fromPartial({ targetPort: 80 })];
+  const [granted] = new PublishedPorts().allocate("a", wanted, [], () => ["tcp/30000", "udp/30001"]);
+  t.is(granted?.publishedPort, 30_001);
+});

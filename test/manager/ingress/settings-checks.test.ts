@@ -166,7 +166,7 @@ for (const [what, setups, settings, message] of CHANGES) {
   });
 }
 
-test("the proxy's ports cannot be newly published in the mesh while the ingress is enabled", async (t) => {
+test("the proxy's ports cannot be newly published on its nodes while the ingress is enabled", async (t) => {
   const off = await storeWith();
   const running = await storeWith(on);
   const check = (store: Store, spec: ServiceSpec, before?: ServiceSpec) => () =>
@@ -175,7 +175,10 @@ test("the proxy's ports cannot be newly published in the mesh while the ingress 
     );
   t.throws(check(running, MESH, HOST), { message: /^port 443 is used by the HTTPS proxy/ });
   t.notThrows(check(running, MESH, MESH));
-  t.notThrows(check(running, HOST));
+  t.throws(check(running, HOST), { message: /^port 80 is used by the HTTPS proxy/ });
+  t.notThrows(check(running, HOST, HOST));
+  const task = { placement: { constraints: ["node.labels.edge!=true"] } };
+  t.notThrows(check(running, ServiceSpec.fromPartial({ ...HOST, task })));
   t.notThrows(check(off, MESH));
 });
 

@@ -1,4 +1,4 @@
-/** Tests what the leader concludes when node b has a container that is no task, and a program on port 25. */
+/** Tests what the leader concludes when node b has a container that is no task. */
 import test from "ava";
 import { StandaloneContainer } from "../../../src/api/generated/tswarm/v1/volumes.js";
 import { claimsOf, findingsOf } from "../../../src/manager/features/storage/standalone/findings.js";
@@ -9,15 +9,10 @@ const CONTAINER = StandaloneContainer.fromPartial({
   name: "old",
   isRunning: true,
   mounts: [{ volume: "data2", subpath: "one", programs: [programDigest("PostgreSQL")], isDatabase: true }],
-  ports: [{ port: "5432/tcp", address: "127.0.0.1" }],
 });
 const server = (mount = {}): SpecDraft => ({
   image: "postgres:15",
   volumes: [{ source: "data2", target: "/var/lib/postgresql/data", ...mount }],
-});
-const port = (publishedPort: number, address?: string): SpecDraft => ({
-  endpoint: { ports: [{ publishedPort, targetPort: 80 }] },
-  labels: address ? { "tswarm.publish-on": `${address}:${publishedPort}` } : {},
 });
 const PER_SLOT = server({ source: "data{{.Task.Slot}}" });
 const REMOTE = server({ volumeOptions: { driverConfig: { options: { type: "nfs" } } } });
@@ -37,11 +32,6 @@ const CASES: readonly (readonly [string, SpecDraft, RegExp, before?: SpecDraft])
   ["a server on the pinned copy of another node", server(), NOTHING, { volumes: ["data2"], task: on("a") }],
   ["another writer", { volumes: ["data2"] }, SHARED],
   ["a reader", server({ readonly: true }), NOTHING],
-  ["the container's port", port(5432), /^port 5432\/tcp is already published by container old on node b/],
-  ["that port on its address", port(5432, "127.0.0.1"), /container old/],
-  ["that port on another address", port(5432, "10.0.0.1"), NOTHING],
-  ["a port that the service had", port(5432), NOTHING, port(5432)],
-  ["the program's port", port(25), /instead of the program listening on b$/],
 ];
 
 for (const [title, draft, expected, before] of CASES) {
@@ -49,9 +39,9 @@ for (const [title, draft, expected, before] of CASES) {
     const world = await VolumeWorld.of(t);
     if (before) await world.deploy("db", before);
     const [found] = world.store.view((read) => {
-      const hosts = [{ node: read.get("node", "b")!, containers: [CONTAINER], listeners: "tcp/25" }];
+      const hosts = [{ node: read.get("node", "b")!, containers: [CONTAINER], listeners: "" }];
       const change = { spec: specOf("db", draft), before: before && specOf("db", before) };
-      return claimsOf([change], read).map((claim) => findingsOf(claim, hosts, read));
+      return claimsOf([change], read).map((claim) => findingsOf(claim, hosts, read, { changes: [change] }));
     });
     t.regex(found?.refusal ? `refused: ${found.refusal}` : (found?.warnings.join() ?? ""), expected);
   });

@@ -1,29 +1,48 @@
-/** Tests the detection and reporting of published ports that a program on a host already listens on. */
+/** Tests which sockets of a host lose their connections to a published port. */
 import test from "ava";
-import { describeShadowedPort, formatListeners, shadowedPorts } from "../../../src/model/ports/host-listeners.js";
+import { formatListeners, takesSocket } from "../../../src/model/ports/host-listeners.js";
 
-const HOSTS = [
-  { name: "one", listeners: formatListeners({ tcp: [443, 80], udp: [53] }) },
-  { name: "two", listeners: "tcp/80" },
-  { name: "docker", listeners: undefined },
+const OWN = [
+  { interfaceName: "eth0", address: "192.0.2.1" },
+  { interfaceName: "eth0", address: "2001:db8::1" },
+  { interfaceName: "wg0", address: "10.0.0.1" },
 ];
 
-test("a port is taken where a program listens at it, with the same protocol", (t) => {
-  t.is(HOSTS[0]!.listeners, "tcp/80,tcp/443,udp/53");
-  const ports = [
-    { protocol: "tcp", port: 80 },
-    { protocol: "udp", port: 80 },
-    { protocol: "udp", port: 53 },
-    { protocol: "tcp", port: 8 },
-  ];
-  t.deepEqual([...shadowedPorts(ports, HOSTS).values()], [["one", "two"], ["one"]]);
-});
+test("a node's label lists its ports in order", (t) =>
+  t.is(formatListeners({ tcp: [443, 80], udp: [53] }), "tcp/80,tcp/443,udp/53"));
 
-const rows: readonly (readonly [readonly string[], RegExp])[] = [
-  [["one"], / on one$/],
-  [["one", "two"], / on one and two$/],
-  [["one", "two", "three", "four"], / on one, two and 2 more$/],
+const CASES: readonly (readonly [published: string, bound: string, isTaken: boolean, isNative?: boolean])[] = [
+  ["*", "0.0.0.0", true],
+  ["*", "127.0.0.1", true],
+  ["*", "10.0.0.1", true],
+  ["*", "127.0.0.53", false],
+  ["*", "224.0.0.251", false],
+  ["127.0.0.53", "127.0.0.53", true],
+  ["127.0.0.1", "0.0.0.0", true],
+  ["127.0.0.2", "0.0.0.0", true],
+  ["127.0.0.2", "127.0.0.1", false],
+  ["192.0.2.1", "127.0.0.1", false],
+  ["192.0.2.1", "0.0.0.0", true],
+  ["192.0.2.2", "0.0.0.0", false],
+  ["0.0.0.0/0", "127.0.0.1", true],
+  ["10.0.0.0/24", "10.0.0.1", true],
+  ["wg0", "10.0.0.1", true],
+  ["wg0", "192.0.2.1", false],
+  ["wg1", "0.0.0.0", false],
+  ["lo", "192.0.2.1", true],
+  ["2001:db8::1", "0.0.0.0", false],
+  ["*", "::", false],
+  ["*", "::", true, true],
+  ["*", "::1", false, true],
+  ["eth0", "2001:db8::1", true, true],
+  ["wg0", "::", false, true],
+  ["*", "", true],
+  ["127.0.0.1", "", false],
 ];
-for (const [hosts, expected] of rows) {
-  test(`said of ${hosts.length}`, (t) => t.regex(describeShadowedPort({ protocol: "tcp", port: 80 }, hosts), expected));
+
+for (const [published, bound, isTaken, isNative = false] of CASES) {
+  test(`a ${isNative ? "native " : ""}port on ${published} and a socket on "${bound}"`, (t) => {
+    const addresses = published === "*" ? undefined : [published];
+    t.is(takesSocket({ addresses, isNative }, bound, OWN), isTaken);
+  });
 }

@@ -46,7 +46,11 @@ export class RealStorage implements Storage {
     private readonly application: Application,
   ) {
     const settings = { stateDir: join(site.directory, host.name), containers: {} };
-    const parts = { worker: { tasks: () => host.tasks }, ports: { hostListeners: "" } };
+    const parts = {
+      worker: { tasks: () => host.tasks },
+      ports: { hostListeners: "", socketsAt: () => [] },
+      ipv6Clients: { update: async () => {} },
+    };
     const { offers, handlers = [] } = volumes({
       options: { nodeId: host.id, settings },
       parts,

@@ -1,7 +1,7 @@
 /** Finds the ports that programs of a sandbox listen on, from the kernel's tables of sockets. */
 import { readFileSync } from "node:fs";
 import { bytesToIp } from "../../../../native-bindings/address-text.js";
-import { type Listener, listeningSockets } from "../../../../native-bindings/socket-diagnostics.js";
+import { type Listener, listeningSockets, socketAddress } from "../../../../native-bindings/socket-diagnostics.js";
 import { ON_LOOPBACK, outsidePorts } from "../../../../native-bindings/socket-filter.js";
 import { inNamespace, openNamespace } from "../../../../netns/namespace.js";
 import { portRuns } from "../../../../netns/packet-filter/port-runs.js";
@@ -9,6 +9,7 @@ import type { ListeningPorts } from "../../../api/generated/tswarm/v1/link.js";
 import { getOrAdd } from "../../../async/get-or-add.js";
 import { readIfExists } from "../../../host/missing-file.js";
 import { GOSSIP_PORT } from "../../../model/network/gossip-port.js";
+import { LOCALHOST } from "../../../model/ports/host-listeners.js";
 import { MAX_PORT } from "../../../model/ports/ports.js";
 import type { PublishedPort } from "../local-task.js";
 
@@ -27,9 +28,6 @@ const FIRST_EPHEMERAL_PORT = 32_768;
 const MAX_SERVED_PORTS = 16;
 /** The limit on the runs of ports that the kernel compares each socket with. */
 const MAX_FILTERED_RUNS = 64;
-
-/** The one address of the loopback at which people expect a published port. */
-export const LOCALHOST = "127.0.0.1";
 
 type Bound = Pick<Listener, "address" | "port"> & Partial<Listener>;
 
@@ -134,9 +132,38 @@ export function hostListeningPorts(
   protocol: "tcp" | "udp" = "tcp",
   skipped: readonly number[] = [],
 ): ReadonlySet<number> {
+  return new Set(without(skipped, [...listeningPorts(protocol, "outside", filterOutside(skipped))]));
+}
+
+function filterOutside(skipped: readonly number[]): Uint8Array {
   const longest = portRuns(skipped).toSorted((a, b) => b[1] - b[0] - (a[1] - a[0]));
-  const ports = listeningPorts(protocol, "outside", outsidePorts(longest.slice(0, MAX_FILTERED_RUNS)));
-  return new Set(without(skipped, [...ports]));
+  return outsidePorts(longest.slice(0, MAX_FILTERED_RUNS));
+}
+
+/**
+ * Returns the sockets of the thread's namespace that listen at some ports. One for both families is returned for each.
+ * @param relayed the ports at which the relay for IPv6 clients listens, whose sockets are left out
+ */
+export function hostSockets(
+  protocol: "tcp" | "udp",
+  ports: ReadonlySet<number>,
+  relayed: ReadonlySet<number>,
+): readonly { readonly address: string; readonly port: number }[] {
+  if (ports.size === 0) return [];
+  const firstLocal = firstLocalPort();
+  return socketsOf(protocol, filterOutside([...relayed.difference(ports)])).flatMap(
+    ({ address: bytes, port, isIpv6Only }) => {
+      if (!ports.has(port)) return [];
+      // A client's unconnected socket looks like a server's, and a range of ephemeral ports often has one.
+      if (protocol === "udp" && port >= firstLocal && (ports.has(port - 1) || ports.has(port + 1))) return [];
+      const address = socketAddress(bytes);
+      if (address.includes(":") && relayed.has(port) && isIpv6Only !== false) return [];
+      return (address === "::" && !isIpv6Only ? ["0.0.0.0", address] : [address]).map((one) => ({
+        address: one,
+        port,
+      }));
+    },
+  );
 }
 
 function without(skipped: readonly number[], ports: readonly number[]): readonly number[] {
@@ -182,6 +209,10 @@ function tableListeners(protocol: "tcp" | "udp"): readonly Bound[] {
 
 const LOCAL_PORTS = "/proc/sys/net/ipv4/ip_local_port_range";
 
+function firstLocalPort(): number {
+  return Number.parseInt(readFileSync(LOCAL_PORTS, "utf8"), 10);
+}
+
 /**
  * Returns the TCP and UDP ports that the host's programs listen on where a published port would take their place, without the ephemeral range, which
  * clients use only briefly. The gossip port is left out too: it is the agent's own, and no service can publish it.
@@ -191,7 +222,7 @@ export function hostServicePorts(
   vxlanPort: number,
   skipped: Readonly<Record<"tcp" | "udp", readonly number[]>> = { tcp: [], udp: [] },
 ): Readonly<Record<"tcp" | "udp", readonly number[]>> {
-  const firstLocal = Number.parseInt(readFileSync(LOCAL_PORTS, "utf8"), 10);
+  const firstLocal = firstLocalPort();
   const below = (protocol: "tcp" | "udp") => {
     const onLocalhost = loopbackListeners(protocol).flatMap(({ address, port }) => (address === LOCALHOST ? port : []));
     const all = new Set([

@@ -1,5 +1,6 @@
 /** Finds the programs of the host that have an address of the loopback for themselves, as systemd-resolved has 127.0.0.53. */
-import { LOCALHOST, type LoopbackListener, loopbackListeners } from "./listening-ports.js";
+import { LOCALHOST } from "../../../model/ports/host-listeners.js";
+import { type LoopbackListener, loopbackListeners } from "./listening-ports.js";
 
 /** Each pass over the kernel asks, and a burst of changes has many. */
 const MAX_AGE_MS = 1000;

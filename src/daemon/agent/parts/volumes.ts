@@ -17,7 +17,12 @@ export function volumes({ options: { nodeId, settings, log }, parts }: PartConte
     offers,
     handlers: [
       ...fileCalls(offers, settings.stateDir),
-      ...volumeAccess(offers, noHostAccess, () => parts.ports.hostListeners),
+      ...volumeAccess(offers, noHostAccess, async (ports) => {
+        if (ports.length === 0) return { listeners: "" };
+        // The relay may still listen at the ports of a service that has just been removed.
+        await parts.ipv6Clients.update();
+        return { listeners: parts.ports.hostListeners, sockets: { all: parts.ports.socketsAt(ports) } };
+      }),
       ...projectAccess(offers.projects, noHostAccess, (ids, stop) =>
         parts.containers!.databases.afterStopping(ids, stop),
       ),

@@ -10,13 +10,15 @@ import { type ServerCall, type ServerRoute, TO_ENGINE } from "../server-call.js"
 import { type AttachedNetworks, isNamed, type NetworkChange, versionOf } from "./attached-networks.js";
 import { lowerCased, readEndpoint } from "./create-request.js";
 import { passOn, replyOf } from "./engine-calls.js";
+import { type HostSettings, publishedServices, refuseServicePorts } from "./service-ports.js";
 
 /** The fields of an inspected container that are needed here. */
 interface Inspected {
   readonly Id: string;
   readonly Name: string;
   readonly Config: { readonly Labels?: Readonly<Record<string, string>> | null };
-  readonly HostConfig: { readonly NetworkMode: string; readonly Runtime: string };
+  readonly State?: { readonly Running: boolean };
+  readonly HostConfig: HostSettings & { readonly Runtime: string };
   readonly NetworkSettings: { readonly Networks?: Readonly<Record<string, unknown>> | null };
 }
 
@@ -29,7 +31,7 @@ const NONE_IS_PRIVATE =
 const NAMESPACE_IS_SHARED =
   "container sharing network namespace with another container or host cannot be connected to any other network";
 
-export function connectRoutes({ engine }: Backends, networks: AttachedNetworks): readonly ServerRoute[] {
+export function connectRoutes({ engine, facts }: Backends, networks: AttachedNetworks): readonly ServerRoute[] {
   /** The changes by container id: each one reads the container's networks and writes them. */
   const changes = new KeyedQueue();
 
@@ -128,8 +130,12 @@ export function connectRoutes({ engine }: Backends, networks: AttachedNetworks):
     method: "POST",
     path: `/containers/{id}/${action}`,
     async handle(call) {
-      if ((await networks.containers()).length === 0) return TO_ENGINE;
+      const hasAttached = (await networks.containers()).length > 0;
+      const mayClash = action !== "rename" && (await publishedServices(facts)).length > 0;
+      if (!hasAttached && !mayClash) return TO_ENGINE;
       const container = await inspect(call, call.params.id!);
+      if (mayClash && !container.State?.Running) await refuseServicePorts(facts, container.HostConfig);
+      if (!hasAttached) return TO_ENGINE;
       const reply = replyOf(await passOn(engine, call));
       // Without the OCI runtime, a container is attached only when it runs already.
       if (action !== "rename" && container.HostConfig.Runtime === OCI_RUNTIME) return reply;

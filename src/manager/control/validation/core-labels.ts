@@ -7,10 +7,10 @@ import { INGRESS_LENGTH_LABEL } from "../../../model/network/address.js";
 import * as traffic from "../../../model/network/service-traffic.js";
 import { PUBLIC_ADDRESS } from "../../../model/network/visitor-address.js";
 import { GRACE_PERIOD } from "../../../model/nodes/certificate-grace.js";
+import { parseSwitch, SSH_PORT_TAKEN_LABEL } from "../../../model/ports/ssh-port.js";
 import { STOPPED_LABEL } from "../../../model/stacks/handover-stop.js";
 import { parseProgressDeadline } from "../../../model/updates/progress-deadline.js";
 import { HOLD_LABEL } from "../../../model/volumes/migration-hold.js";
-import { parseSwitch, SSH_PORT_TAKEN_LABEL } from "./endpoint-spec.js";
 
 export const CORE_LABELS: readonly Label[] = [
   serviceLabel(names.PROGRESS_DEADLINE_LABEL, "how long an update may go without progress; by default 10m", {

@@ -10,6 +10,7 @@ import {
   PortConfig_PublishMode as PublishMode,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { SSH_PORTS_LABEL } from "../../../model/labels/node-labels.js";
+import { parseSwitch, SSH_PORT_TAKEN_LABEL } from "../../../model/ports/ssh-port.js";
 import { invalidArgument } from "../../../rpc/status-error.js";
 import { MAX_TRANSACTION_BYTES } from "../../../store/change.js";
 import { portKey, type StoreReader } from "../../../store/tables.js";
@@ -98,13 +99,6 @@ export function checkPortConflicts(serviceId: string, endpoint: EndpointSpec | u
   throw invalidArgument(
     `port '${port.publishedPort}' is already in use by service '${service.spec?.annotations?.name}' (${service.id})${as}`,
   );
-}
-
-export const SSH_PORT_TAKEN_LABEL = "tswarm.takes-ssh-port";
-
-/** Reads that label. Earlier releases took any value for yes, so the usual spellings remain. */
-export function parseSwitch(text: string): boolean | undefined {
-  return /^(?:yes|true|on|1)$/i.test(text) || (/^(?:no|false|off|0)$/i.test(text) ? false : undefined);
 }
 
 /**

@@ -1,21 +1,10 @@
 /** Decides what to refuse and what to warn of, when others use the volumes and ports that a service asks for. Pure. */
-import { isIP } from "node:net";
-import type { Node } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../../../api/generated/docker/swarmkit/v1/specs.js";
-import {
-  type PortConfig,
-  PortConfig_Protocol as Protocol,
-  PortConfig_PublishMode as PublishMode,
-} from "../../../../api/generated/docker/swarmkit/v1/types.js";
-import type { FindUsersResponse } from "../../../../api/generated/tswarm/v1/volumes.js";
 import { nodeMatches } from "../../../../model/constraint.js";
 import { stackOf } from "../../../../model/labels/stack-labels.js";
-import { describeShadowedPort } from "../../../../model/ports/host-listeners.js";
-import { portKey, restrictionOf } from "../../../../model/ports/publish-label.js";
 import { hasComposeMeaning } from "../../../../model/stacks/compose-meaning.js";
 import {
   isRival,
-  newlyPublished,
   newlyWritten,
   removalCommand,
   rivalText,
@@ -28,22 +17,24 @@ import { hostnameOf } from "../../../calls/names.js";
 import type { SpecChange } from "../../../control/hooks.js";
 import { readConstraints } from "../../../scheduler/requirements.js";
 import { PINS } from "../volumes/records.js";
+import { type Host, newPorts, type OpenedPort, type Replacement, takenPortText } from "./taken-ports.js";
 
-/** A range of ports, or a container on every node, would fill the screen. */
+/** A container on every node would fill the screen. */
 const MAX_WARNINGS = 10;
-const ALL_ADDRESSES = ["", "0.0.0.0", "::"];
 
 /** What a service asks for that it did not have before. */
 export interface Claim {
   readonly spec: ServiceSpec;
   readonly volumes: readonly WrittenVolume[];
-  readonly ports: readonly PortConfig[];
+  readonly ports: readonly OpenedPort[];
   /** The project of Compose whose containers a takeover stops first. Only a dry run may count on that. */
   readonly replaces?: string | undefined;
 }
 
-export interface Host extends FindUsersResponse {
-  readonly node: Node;
+/** What is known of the deployment that makes a claim. */
+export interface Circumstances extends Replacement {
+  /** A takeover is only warned of the ports that it takes. */
+  readonly isTakeover?: boolean;
 }
 
 export interface Findings {
@@ -53,11 +44,9 @@ export interface Findings {
 }
 
 export function claimsOf(changes: readonly SpecChange[], read: StoreReader): readonly Claim[] {
-  // A port that passes from one service to another is taken from nobody else.
-  const published = new Set(read.all("service").flatMap(({ spec }) => spec?.endpoint?.ports.map(portKey) ?? []));
   return changes.flatMap(({ spec, before }) => {
     const volumes = newlyWritten(spec, before);
-    const ports = newlyPublished(spec, before).filter((port) => !published.has(portKey(port)));
+    const ports = newPorts(spec, before, read);
     const replaces = !before && hasComposeMeaning(spec?.annotations?.labels) ? stackOf({ spec }) : undefined;
     return spec && volumes.length + ports.length > 0 ? { spec, volumes, ports, replaces } : [];
   });
@@ -67,6 +56,7 @@ export function findingsOf(
   { spec, volumes, ports, replaces }: Claim,
   all: readonly Host[],
   read: StoreReader,
+  circumstances: Circumstances,
 ): Findings {
   const hosts = replaces ? all.map((host) => withoutProject(host, replaces)) : all;
   const constraints = readConstraints(spec.task?.placement?.constraints ?? []);
@@ -77,27 +67,28 @@ export function findingsOf(
     const sharing = use.kind === "remote" ? hosts : suitable.filter(({ node }) => !holder || node.id === holder);
     return sharing.flatMap((host) => volumeFindings(volume, host));
   });
-  const { addressesOf } = restrictionOf(spec);
+  const taken = takenPortText(spec, ports, { hosts, suitable }, read, circumstances);
   const warnings = [
     ...found.flatMap(({ warning }) => warning ?? []),
-    ...ports.flatMap(
-      (port) => portWarning(port, addressesOf(port), port.publishMode === PublishMode.HOST ? suitable : hosts) ?? [],
-    ),
+    ...(taken && circumstances.isTakeover ? [taken] : []),
   ];
   const more = warnings.length > MAX_WARNINGS ? [`${warnings.length - MAX_WARNINGS} more such warnings`] : [];
   return {
     service: spec.annotations?.name ?? "",
-    refusal: found.find(({ refusal }) => refusal)?.refusal,
+    refusal: found.find(({ refusal }) => refusal)?.refusal ?? (circumstances.isTakeover ? undefined : taken),
     warnings: [...warnings.slice(0, MAX_WARNINGS), ...more],
   };
 }
 
-function withoutProject({ node, containers, listeners }: Host, project: string): Host {
+function withoutProject({ node, containers, listeners, sockets }: Host, project: string): Host {
   // The engine listens on the ports that it publishes.
-  const ports = containers.flatMap((one) => (one.project === project ? one.ports : []));
-  const freed = ports.map(({ port }) => port.split("/").reverse().join("/"));
-  const others = listeners.split(",").filter((one) => !freed.includes(one));
-  return { node, containers: containers.filter((one) => one.project !== project), listeners: others.join() };
+  const freed = containers.flatMap((one) => (one.project === project ? one.ports.map(({ port }) => port) : []));
+  return {
+    node,
+    containers: containers.filter((one) => one.project !== project),
+    listeners,
+    sockets: sockets && { all: sockets.all.filter(({ port }) => !freed.includes(port)) },
+  };
 }
 
 function volumeFindings(volume: WrittenVolume, { node, containers }: Host): { refusal?: string; warning?: string }[] {
@@ -119,37 +110,4 @@ function volumeFindings(volume: WrittenVolume, { node, containers }: Host): { re
         `to remove the container, run "${removalCommand(container)}" on that node`,
     };
   });
-}
-
-function portWarning(
-  port: PortConfig,
-  addresses: readonly string[] | undefined,
-  hosts: readonly Host[],
-): string | undefined {
-  const meets = (address: string) =>
-    !addresses || ALL_ADDRESSES.includes(address) || addresses.some((one) => one === address || !isIP(one));
-  const users = hosts.flatMap(({ node, containers, listeners }) => {
-    const container = containers.find(({ ports }) =>
-      ports.some((one) => one.port === portKey(port) && meets(one.address)),
-    );
-    // Nodes do not say on which addresses their programs listen.
-    return container || (!addresses && listensOn(listeners, port)) ? { host: hostnameOf(node), container } : [];
-  });
-  if (users.length === 0) return undefined;
-  const named = users.find(({ container }) => container);
-  if (named)
-    return `port ${portKey(port)} is already published by container ${named.container!.name} on node ${named.host}, and the container and the service cannot both use it`;
-  if (port.publishMode === PublishMode.HOST) return undefined;
-  return describeShadowedPort(
-    { protocol: protocolOf(port), port: port.publishedPort },
-    users.map(({ host }) => host),
-  );
-}
-
-export function listensOn(listeners: string, port: PortConfig): boolean {
-  return `,${listeners},`.includes(`,${protocolOf(port)}/${port.publishedPort},`);
-}
-
-function protocolOf({ protocol }: PortConfig): string {
-  return Protocol[protocol]?.toLowerCase() ?? "";
 }
