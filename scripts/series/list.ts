@@ -70,6 +70,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "cluster/primaries",
     "cluster/redis-hand-over",
     "cluster/redis-partitions",
+    "cluster/relay-firewall",
     "cluster/retire",
     "cluster/retire-restore",
     "cluster/service-updates",

@@ -14,7 +14,7 @@ import { unconvertedProblems } from "./ingress/traefik-labels.js";
 import type { KindRules } from "./kind-rules.js";
 import { ambiguousNameProblems } from "./network/ambiguous-names.js";
 import { clearTrafficProblems } from "./network/clear-traffic.js";
-import { closedPortProblems } from "./network/closed-ports.js";
+import { closedPortProblems, relayOpeningProblems } from "./network/closed-ports.js";
 import { fillingNetworkProblems } from "./network/filling-networks.js";
 import { routeFaultProblems } from "./network/host-route-problems.js";
 import { packetLossProblems } from "./network/lossy-paths.js";
@@ -183,6 +183,7 @@ export const KINDS = table({
   "node-firewall": {},
   "node-route": { inReports: routeFaultProblems, leastAgeMs: 10_000 },
   "port-closed": { inReports: closedPortProblems },
+  "relay-open": { inReports: relayOpeningProblems },
   "port-taken": { inReports: takenPortProblems },
   "packet-loss": { inReports: packetLossProblems, leastAgeMs: 20_000 },
 });

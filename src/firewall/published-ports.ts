@@ -1,6 +1,7 @@
 /** Judges the host's rules for all published ports of a node, in both families. */
 import { RouteSocket } from "../../native-bindings/route/index.js";
 import { firewallsOf, type ObservedFirewall, readRuleset, withOurs } from "../../netns/host-firewall/firewalls.js";
+import { isInIpset } from "../../netns/host-firewall/ipsets.js";
 import { pairedIpv6 } from "../../overlay/paired-ipv6.js";
 import type { PublishedService } from "../api/generated/tswarm/v1/node.js";
 import type { NativePort } from "../api/generated/tswarm/v1/probe.js";
@@ -25,18 +26,31 @@ export type ServiceFinding = PortFinding & {
   readonly family: IpFamily;
 };
 
-/** Reads the network namespace that the calling thread is in. @throws PacketFilterError, NetlinkError */
-export function observePublishingHost(bridge: string): PublishingHost {
+/**
+ * Reads the network namespace that the calling thread is in.
+ * @param readsIpsets only for packets with real addresses
+ * @throws PacketFilterError, NetlinkError
+ */
+export function observePublishingHost(bridge: string, readsIpsets = false): PublishingHost {
   using socket = RouteSocket.open();
   const index = socket.links().find(({ name }) => name === bridge)?.index;
   const own = socket.addresses().find(({ linkIndex }) => linkIndex === index);
   const hostAddresses = interfaceAddresses(bridge);
   const read = (family: IpFamily) =>
     hostAddresses.some((one) => familyOf(one) === family)
-      ? firewallsOf(readRuleset(family === 4 ? "ip" : "ip6", bridge, ruleTexts), (table) => withOurs(table, bridge))
+      ? firewallsOf(
+          readRuleset(family === 4 ? "ip" : "ip6", bridge, ruleTexts),
+          (table) => withOurs(table, bridge),
+          readsIpsets ? isInIpset : undefined,
+        )
       : [];
   const bridgeSubnet = own && rangeAround(`${own.address}/${own.prefixLength}`);
   return { firewalls: { 4: read(4), 6: read(6) }, hostAddresses, bridge, bridgeSubnet };
+}
+
+/** Returns the address of the ingress sandbox, which also stands for those of tasks. */
+export function sandboxAddress(bridgeSubnet: IpRange): string {
+  return formatIp(4, bridgeSubnet.first + 2n);
 }
 
 export function allowListOfService({ allowFrom }: PublishedService): AllowList | undefined {
@@ -47,14 +61,13 @@ export function allowListOfService({ allowFrom }: PublishedService): AllowList |
 export function judgeServices(host: PublishingHost, services: readonly PublishedService[]): readonly ServiceFinding[] {
   const { firewalls, hostAddresses, bridge, bridgeSubnet } = host;
   if (!bridgeSubnet) return [];
-  // The ingress sandbox has this address, which also stands for those of tasks.
-  const sandbox = formatIp(4, bridgeSubnet.first + 2n);
+  const sandbox = sandboxAddress(bridgeSubnet);
   const ownAddresses = [bridgeSubnet, ...hostAddresses.map(({ address }) => rangeOf(address)!)];
   const judge = (service: PublishedService, published: NativePort, family: IpFamily): PortFinding | undefined => {
     const { publishedPort, targetPort, addresses } = published;
     const port = { protocol: published.protocol as Path["port"]["protocol"], port: publishedPort };
     const isRelayed = family === 6 && !service.hasNativeIpv6;
-    if (isRelayed && port.protocol === "sctp") return undefined;
+    if (isRelayed && (port.protocol === "sctp" || published.isRelayClosed)) return undefined;
     const target = { link: bridge, address: family === 4 ? sandbox : pairedIpv6(sandbox), port: targetPort };
     const common = { firewalls: firewalls[family], port, target, isRelayed, ownAddresses };
     const list = allowListOfService(service);

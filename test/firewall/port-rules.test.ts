@@ -5,6 +5,7 @@ import { inNamespace } from "../../netns/namespace.js";
 import { isForStrangers } from "../../src/cli/doctor/native-ipv6.js";
 import { portRuleFindings } from "../../src/cli/doctor/port-rules.js";
 import { judgeServices, observePublishingHost } from "../../src/firewall/published-ports.js";
+import { relayClosures } from "../../src/firewall/relay-closures.js";
 import { kernelTest } from "../kernel/kernel-test.js";
 import { makeNetwork, shell } from "../netns/packet-filter/network.js";
 
@@ -112,6 +113,35 @@ for (const [title, script, found, { addresses = [], ...setting } = {}] of CASES)
     const said = portRuleFindings(findings).map(({ details }) => `${details?.code} ${details?.rule}`);
     if (found) t.regex(said.join("\n"), found);
     t.is(said.length, found ? 1 : 0, said.join("\n"));
+  });
+}
+
+const OFFICE_ONLY = `${ENGINE}; ${iptables(`-A DOCKER-USER -i c0 ! -s ${OFFICE} -j DROP`)}`;
+const RELAYED: readonly (readonly [title: string, script: string, closedTo?: string, addresses?: string[]])[] = [
+  ["no rules", ""],
+  ["an engine's policy", ENGINE],
+  ["a rule for incoming packets", DENY],
+  ["a ban", BAN.replace("INPUT", "FORWARD")],
+  ["a ban of some networks", nft("forward", "ip saddr { 0.0.0.0/2, 127.0.0.0/8 } drop")],
+  ["a limit of the rate", nft("forward", "limit rate over 9/second drop")],
+  ["a drop of another port", nft("forward", "tcp dport 81 drop")],
+  ["a drop of the port", `${ENGINE}; ${iptables("-A DOCKER-USER -m conntrack --ctorigdstport 8080 -j DROP")}`, "all"],
+  ["a drop of the task's port", nft("forward", "tcp dport 80 drop"), "all"],
+  ["a drop before the translation", iptables("-t raw -A PREROUTING -p tcp --dport 8080 -j DROP"), "all"],
+  ["a policy", nft("forward", "policy drop"), "all"],
+  ["a policy, for a port without IPv4", nft("forward", "policy drop"), undefined, ["::/0"]],
+  ["rules for an office", OFFICE_ONLY, "strangers"],
+  ["rules for private clients", PRIVATE_ONLY, "strangers"],
+  ["rules for an office in both families", `${OFFICE_ONLY}; ip6tables -A INPUT ! -s 2001:db8::/32 -j DROP`],
+];
+
+for (const [title, script, closedTo, addresses] of RELAYED) {
+  kernelTest(`the relay and ${title}`, { needs: NEEDS }, (t) => {
+    using network = makeNetwork();
+    shell(network.router, `ip address add 2001:db8:1::1/64 dev c0 nodad; ${script}`);
+    const ports = [{ protocol: "tcp", port: 8080, count: 1, targetPort: 80, addresses }] as const;
+    const [closure] = inNamespace(network.router, () => relayClosures(observePublishingHost("s0", true), ports));
+    t.is(closure && (closure.isForAll ? "all" : "strangers"), closedTo);
   });
 }
 

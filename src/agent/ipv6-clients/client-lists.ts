@@ -20,7 +20,8 @@ export function admission(lists: readonly ClientList[] = []): Admits {
   const byPort = new Map(
     lists.flatMap(({ allowFrom, ports }) => {
       const clientsOfPort = portClients(allowFrom);
-      return ports.map((port) => [`${port.protocol}/${port.port}`, clientsOfPort(port)] as const);
+      const entries = ports.map((port) => [`${port.protocol}/${port.port}`, clientsOfPort(port)] as const);
+      return entries.filter(([, clients]) => clients);
     }),
   );
   return ({ protocol, port }, client) => {

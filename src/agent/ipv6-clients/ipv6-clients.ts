@@ -13,14 +13,17 @@ import type { ClusterView } from "../cluster-view.js";
 import type { LocalTask } from "../network/local-task.js";
 import { transportProtocol } from "../network/wanted/virtual-services.js";
 import type { ClientList } from "./client-lists.js";
+import { type ClosedPorts, unlistedPorts } from "./closed-ports.js";
 import type { ProxiedPorts } from "./port-proxy.js";
-import type { ClosedPorts } from "./proxy-worker.js";
+import type { UnservedPorts } from "./proxy-worker.js";
 import { type AddressedPort, GLOBAL_SCOPE, parseIpv6Addresses, restrictedListeners } from "./restricted-listeners.js";
 
 export interface Ipv6ClientsOptions {
   readonly view: () => ClusterView;
   /** Returns the tasks of this node. */
   readonly tasks: () => readonly LocalTask[];
+  /** Absent where the host's rules are not followed. */
+  readonly closed?: ClosedPorts;
   readonly log: Log;
 }
 
@@ -41,6 +44,7 @@ export class Ipv6Clients {
   #ports = NONE;
   #isStopped = false;
   #applied: Promise<unknown> | undefined;
+  readonly #published = new LastResult<ProxiedPorts>();
   readonly #wanted = new LastResult<ProxiedPorts>();
   readonly #isRestricting = new LastResult<boolean>();
   #warnings: readonly string[] = [];
@@ -56,7 +60,13 @@ export class Ipv6Clients {
     return this.#ports;
   }
 
+  get closed(): ClosedPorts | undefined {
+    return this.#options.closed;
+  }
+
   start(): void {
+    // This is before any manager is heard, so these are the ports that the last agent has left.
+    this.#poll();
     this.#stopPolling = everyTick(POLL_INTERVAL_MS, () => this.#poll());
   }
 
@@ -74,11 +84,12 @@ export class Ipv6Clients {
   /** Resolves when the proxy listens on the ports that are published now, and on no others. */
   async update(): Promise<void> {
     this.#poll();
+    await this.closed?.pending;
     await this.#applied;
   }
 
   #poll(): void {
-    const { view, tasks } = this.#options;
+    const { view, tasks, closed } = this.#options;
     const lists = [
       ...[...view().services.values()].flatMap((row) => [row.ports, row.restricted?.ports ?? [], guardedPorts(row)]),
       ...tasks().map(({ hostPorts }) => hostPorts),
@@ -87,8 +98,20 @@ export class Ipv6Clients {
     const isRestricting = this.#isRestricting.get(lists, () => restrictedPorts(view(), tasks()).length > 0);
     const table = lists.length > 0 ? (readIfExists(ADDRESSES) ?? "") : "";
     const labels = tasks().flatMap(({ allowFrom }) => allowFrom ?? []);
-    const ports = this.#wanted.get([isRestricting ? table : hasGlobalAddress(table), ...lists, ...labels], () => {
-      const fresh = proxiedPorts(view(), tasks(), table);
+    const published = this.#published.get(
+      [isRestricting ? table : hasGlobalAddress(table), ...lists, ...labels],
+      () => {
+        const found = proxiedPorts(view(), tasks(), table);
+        closed?.follow(found === NONE ? [] : unlistedPorts(view(), tasks()));
+        void closed?.pending?.then(() => this.#poll());
+        return found;
+      },
+    );
+    if (closed?.pending) return;
+    const ports = this.#wanted.get([published, closed?.lists], () => {
+      const isClosing = published !== NONE && closed?.lists.length;
+      // Of two lists for a port, the later one counts.
+      const fresh = isClosing ? { ...published, lists: [...closed.lists, ...(published.lists ?? [])] } : published;
       return JSON.stringify(fresh) === JSON.stringify(this.#ports) ? this.#ports : fresh;
     });
     if (ports === this.#ports || this.#isStopped) return;
@@ -112,8 +135,8 @@ export class Ipv6Clients {
     };
     process.on("exit", closeFirst);
     worker.on("exit", () => process.off("exit", closeFirst));
-    worker.on("message", (closed: ClosedPorts) => {
-      const warnings = warningsOf(closed);
+    worker.on("message", (unserved: UnservedPorts) => {
+      const warnings = warningsOf(unserved);
       for (const text of warnings) if (!this.#warnings.includes(text)) log(text, "warning");
       this.#warnings = warnings;
     });
@@ -126,7 +149,7 @@ export class Ipv6Clients {
   }
 }
 
-function warningsOf({ taken, overLimit }: ClosedPorts): readonly string[] {
+function warningsOf({ taken, overLimit }: UnservedPorts): readonly string[] {
   const named = (ports: readonly string[]) =>
     ports.slice(0, MAX_NAMED).join(", ") + (ports.length > MAX_NAMED ? ` and ${ports.length - MAX_NAMED} more` : "");
   const advice = "raise the limit on tswarmd's open files (ulimit -n)";

@@ -3,7 +3,7 @@ import { parentPort, workerData } from "node:worker_threads";
 import { PortProxy, type ProxiedPorts } from "./port-proxy.js";
 
 /** The answer to each update: the ports that other programs have, and those for which no file descriptor is left. */
-export type ClosedPorts = Readonly<Record<"taken" | "overLimit", readonly string[]>>;
+export type UnservedPorts = Readonly<Record<"taken" | "overLimit", readonly string[]>>;
 
 const port = parentPort!;
 const proxy = new PortProxy();
@@ -21,6 +21,6 @@ port.on("message", (ports: ProxiedPorts | "stop") => {
   if (ports === "stop") process.exit();
   pendingUpdate = pendingUpdate.then(async () => {
     const taken = await proxy.update(ports);
-    port.postMessage({ taken, overLimit: proxy.overLimit } satisfies ClosedPorts);
+    port.postMessage({ taken, overLimit: proxy.overLimit } satisfies UnservedPorts);
   });
 });

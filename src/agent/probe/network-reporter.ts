@@ -1,5 +1,5 @@
 /** Runs the periodic checks of a node's network, and assembles its part of the node's report. */
-import type { HostSocket, PathLoss } from "../../api/generated/tswarm/v1/network_report.js";
+import type { ClosedPort, HostSocket, PathLoss } from "../../api/generated/tswarm/v1/network_report.js";
 import type { HealthReport } from "../../api/generated/tswarm/v1/node_reports.js";
 import { everyTick } from "../../async/shared-tick.js";
 import type { NameServer } from "../dns/name-server.js";
@@ -23,6 +23,7 @@ export interface NetworkReporterOptions {
   readonly network: Pick<PathSources, "networks" | "tasks">;
   readonly endpoints: () => PathSources["endpoints"];
   readonly members: () => MembersView;
+  readonly relayOpenings: () => readonly ClosedPort[];
   readonly takenSockets: () => HostSocket[];
 }
 
@@ -31,6 +32,7 @@ const CHECK_INTERVAL_MS = 10_000;
 const GOSSIP_GRACE_MS = 45_000;
 const MAX_MISSING = 256;
 const MAX_LOSSES = 256;
+const MAX_OPENINGS = 64;
 
 export class NetworkReporter {
   readonly #options: NetworkReporterOptions;
@@ -68,6 +70,7 @@ export class NetworkReporter {
     const network = {
       routeFaults: routes.faults,
       closedPorts: [...closedPorts],
+      relayOpenings: { all: this.#options.relayOpenings().slice(0, MAX_OPENINGS) },
       takenSockets: { all: this.#options.takenSockets() },
       losses: pathLosses(view),
       ambiguousNames: names.ambiguousNames(),

@@ -25,6 +25,7 @@ export interface PortSources {
   readonly tasks: () => readonly LocalTask[];
   /** Returns the ports of the proxy for IPv6 clients, which is not one of the host's own programs. */
   readonly proxied: () => ProxiedPorts;
+  readonly isRelayClosed?: (port: { readonly protocol: string; readonly port: number }) => boolean;
   /** Returns the state of the ingress proxy, which is not one of them either; undefined on a node without one. */
   readonly ingress?: () => { readonly isRunning: boolean } | undefined;
   readonly dataPathPort: number;
@@ -79,6 +80,7 @@ export class PortsInUse {
           publishedPort,
           targetPort,
           addresses: [...addresses],
+          ...(this.#sources.isRelayClosed?.({ protocol, port: publishedPort }) && { isRelayClosed: true }),
         })),
       }));
   }

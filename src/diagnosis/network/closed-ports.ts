@@ -3,6 +3,8 @@ import type { Node, Service } from "../../api/generated/docker/swarmkit/v1/objec
 import { PortConfig_Protocol as Protocol } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { ClosedPort } from "../../api/generated/tswarm/v1/network_report.js";
 import { PROXY_PORTS } from "../../model/ingress/proxy-ports.js";
+import { ALLOW_FROM_LABEL } from "../../model/network/allow-lists.js";
+import { hasNativeIpv6 } from "../../model/ports/native-ipv6.js";
 import { nameList, nodeList } from "../../operations/name-list.js";
 import { serviceName } from "../../operations/objects.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
@@ -21,7 +23,10 @@ interface Effect {
 export function closedPortProblems(snapshot: ClusterSnapshot): readonly Problem[] {
   const found = reportsOf(snapshot).flatMap(([node, { network }]) =>
     (network?.closedPorts ?? []).flatMap((closed) => {
-      const effect = closed.targetPort > 0 ? onServices(snapshot, closed) : onNode(snapshot, node, closed.port);
+      const effect =
+        closed.targetPort > 0
+          ? onServices(snapshot, closed, network?.relayOpenings?.all)
+          : onNode(snapshot, node, closed.port);
       return effect ? { name: portName(closed), problem: problemOf(snapshot, node, closed, effect) } : [];
     }),
   );
@@ -34,6 +39,26 @@ export function closedPortProblems(snapshot: ClusterSnapshot): readonly Problem[
     const cause = `${first.cause}; port ${name} is also closed on ${nodeList(nodes.map((one) => one.name))}`;
     return { ...first, cause, affected: [...nodes, ...(first.affected ?? [])], parts };
   });
+}
+
+/** Finds the ports that a firewall closes to IPv4 strangers, and that the relay has kept open since an upgrade. */
+export function relayOpeningProblems(snapshot: ClusterSnapshot): readonly Problem[] {
+  return reportsOf(snapshot).flatMap(([node, { network }]) =>
+    (network?.relayOpenings?.all ?? []).flatMap((closed): Problem | [] => {
+      const services = publishersOf(snapshot, closed);
+      if (services.length === 0) return [];
+      return {
+        kind: "relay-open",
+        key: `node/${node.id}/relayed-port/${portName(closed)}`,
+        severity: "warning",
+        subject: nodeSubject(node),
+        affected: services.map(serviceSubject),
+        summary: `its firewall closes port ${portName(closed)} to strangers only over IPv4`,
+        cause: `IPv6 clients of ${nameList(services.map(serviceName))} do not meet ${readable(snapshot, closed.blockedBy)}; list the allowed clients in the service's label ${ALLOW_FROM_LABEL}`,
+        command: tsctl("doctor --node", nodeArgument(snapshot, node)),
+      };
+    }),
+  );
 }
 
 function problemOf(snapshot: ClusterSnapshot, node: Node, closed: ClosedPort, effect: Effect): Problem {
@@ -54,14 +79,25 @@ function portName({ port, protocol }: ClosedPort): string {
 }
 
 /** It is only a warning, since some ports are published for the host's own programs. */
-function onServices(snapshot: ClusterSnapshot, { port, protocol }: ClosedPort): Effect | undefined {
+function onServices(
+  snapshot: ClusterSnapshot,
+  closed: ClosedPort,
+  relayOpenings: readonly ClosedPort[] = [],
+): Effect | undefined {
+  const services = publishersOf(snapshot, closed);
+  if (services.length === 0) return undefined;
+  const mayServeIpv6 =
+    relayOpenings.some((one) => portName(one) === portName(closed)) ||
+    services.some(({ spec }) => hasNativeIpv6(spec) || spec?.annotations?.labels[ALLOW_FROM_LABEL] !== undefined);
+  const text = `no other host reaches ${nameList(services.map(serviceName))} at this node${mayServeIpv6 ? " over IPv4" : ""}`;
+  return { severity: "warning", text, services };
+}
+
+function publishersOf(snapshot: ClusterSnapshot, { port, protocol }: ClosedPort): readonly Service[] {
   const wanted = protocol === "udp" ? Protocol.UDP : Protocol.TCP;
-  const services = [...snapshot.services.values()].filter(({ endpoint }) =>
+  return [...snapshot.services.values()].filter(({ endpoint }) =>
     endpoint?.ports.some((one) => one.publishedPort === port && one.protocol === wanted),
   );
-  if (services.length === 0) return undefined;
-  const text = `no other host reaches ${nameList(services.map(serviceName))} at this node`;
-  return { severity: "warning", text, services };
 }
 
 function onNode(snapshot: ClusterSnapshot, node: Node, port: number): Effect | undefined {

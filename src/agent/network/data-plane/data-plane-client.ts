@@ -8,6 +8,7 @@ import type {
   ObserveResult,
   RefusalHistory,
 } from "../../../api/generated/tswarm/v1/link.js";
+import type { JudgedPorts, RelayedPort } from "../../../firewall/relay-closures.js";
 import { bundlePath } from "../../../host/installation.js";
 import type { Log } from "../../../log/log.js";
 import { stackOf } from "../../../log/stack-trace.js";
@@ -58,6 +59,8 @@ export class DataPlaneClient {
   readonly #histories = new Map<number, Waiter<RefusalHistory>>();
   readonly #allowances = new Map<number, Waiter<readonly DataPlaneProblem[]>>();
   readonly #backends = new Map<number, Waiter<readonly PortBackend[]>>();
+  readonly #relayed = new Map<number, Waiter<void>>();
+  #onClosures: ((judged: JudgedPorts) => void) | undefined;
   /** Those that wait for a choice of a load balancer to take effect, the oldest first. */
   readonly #switches: ((facts: DataPlaneFacts | undefined) => void)[] = [];
   readonly #counts: ((traffic: CountedTraffic) => void)[] = [];
@@ -186,6 +189,13 @@ export class DataPlaneClient {
     return this.#ask(this.#backends, sequence, { kind: "backends", sequence, port });
   }
 
+  /** Tells `listener` which of the ports the host's rules close: before this resolves, and after each change. */
+  watchRelayed(ports: readonly RelayedPort[], listener: (judged: JudgedPorts) => void): Promise<void> {
+    const sequence = ++this.#sequence;
+    this.#onClosures = listener;
+    return this.#ask(this.#relayed, sequence, { kind: "relayed", sequence, ports });
+  }
+
   /** Removes every kernel object of this node. Later changes have no effect: only {@link stop} may be called after this. */
   async teardown(): Promise<void> {
     const sequence = ++this.#sequence;
@@ -266,6 +276,11 @@ export class DataPlaneClient {
         this.#backends.get(message.sequence)?.resolve(message.backends);
         this.#backends.delete(message.sequence);
         return;
+      case "relay-closures":
+        this.#onClosures?.(message.judged);
+        this.#relayed.get(message.sequence)?.resolve();
+        this.#relayed.delete(message.sequence);
+        return;
       case "done":
         for (let sequence = this.#done + 1; sequence <= message.sequence; sequence++) {
           this.#changes.get(sequence)?.resolve(message.problems);
@@ -280,7 +295,15 @@ export class DataPlaneClient {
     for (const resolve of this.#counts.splice(0)) resolve(NOTHING_COUNTED);
     if (this.#closed) return;
     this.#closed = error;
-    const all = [this.#changes, this.#observations, this.#readings, this.#histories, this.#allowances, this.#backends];
+    const all = [
+      this.#changes,
+      this.#observations,
+      this.#readings,
+      this.#histories,
+      this.#allowances,
+      this.#backends,
+      this.#relayed,
+    ];
     for (const waiters of all) {
       for (const waiter of waiters.values()) waiter.reject(error);
       waiters.clear();

@@ -12,6 +12,7 @@ import type {
 } from "../../../api/generated/tswarm/v1/link.js";
 import type { ClosedPort } from "../../../api/generated/tswarm/v1/network_report.js";
 import type { MeshBackend } from "../../../api/generated/tswarm/v1/probe.js";
+import type { JudgedPorts, RelayedPort } from "../../../firewall/relay-closures.js";
 import type { Encryption } from "../../../model/encryption/network-encryption.js";
 import type { AllowLabel } from "../../../model/network/allow-lists.js";
 import type { NamedAddresses, RefusedName } from "../../dns/listed-names.js";
@@ -103,6 +104,8 @@ export type ToDataPlane =
   | { readonly kind: "refused-names"; readonly refused: readonly RefusedName[] }
   /** Answered by `balanced`. */
   | { readonly kind: "backends"; readonly sequence: number; readonly port: MeshPort }
+  /** Answered by `relay-closures`, now and after each change. */
+  | { readonly kind: "relayed"; readonly sequence: number; readonly ports: readonly RelayedPort[] }
   /** Answered by `counted`. */
   | { readonly kind: "count" }
   | { readonly kind: "load-balancer"; readonly choice: LoadBalancerSetting }
@@ -180,6 +183,7 @@ export type FromDataPlane =
   | { readonly kind: "observed-items"; readonly sequence: number; readonly items: readonly ObservedItem[] }
   | { readonly kind: "observed"; readonly sequence: number; readonly result: ObserveResult }
   | { readonly kind: "balanced"; readonly sequence: number; readonly backends: readonly PortBackend[] }
+  | { readonly kind: "relay-closures"; readonly sequence: number; readonly judged: JudgedPorts }
   | { readonly kind: "counted"; readonly traffic: CountedTraffic }
   | { readonly kind: "resynced"; readonly outcome: ResyncOutcome }
   | { readonly kind: "forwarding"; readonly forwarding: Forwarding }

@@ -32,6 +32,7 @@ import type {
 import { ownPorts, watchForwarding } from "./forwarding-watch.js";
 import { observeInSlices } from "./observation-loop.js";
 import { problemLine } from "./problem-line.js";
+import { RelayWatch } from "./relay-watch.js";
 import { watchReloads } from "./reload-watch.js";
 import { Repairs } from "./repairs.js";
 import { runResyncs, slices } from "./resync-loop.js";
@@ -183,6 +184,8 @@ function start(): void {
     post({ kind: "observed", sequence, result });
   };
 
+  const relay = new RelayWatch(options.bridgeName, (judged) => post({ kind: "relay-closures", sequence: 0, judged }));
+
   // What the kernel refuses here, the next resync tries again and reports.
   const endReloadWatch = watchReloads({
     onChange: () => repairs.watch(!plane.isDirty, "", () => plane.repairHostRules()),
@@ -191,6 +194,7 @@ function start(): void {
       flush();
       // The changed rules may name the ingress sandbox, which ends the direct paths.
       report(plane.flush());
+      relay.look();
     },
     version: () => kernel.hostRuleset?.version,
   });
@@ -236,6 +240,10 @@ function start(): void {
           sequence: message.sequence,
           backends: portBackends(plane.wanted, options.nodeId, message.port),
         });
+        return;
+      case "relayed":
+        flush();
+        post({ kind: "relay-closures", sequence: message.sequence, judged: relay.follow(message.ports) });
         return;
       case "count":
         void count();

@@ -8,9 +8,9 @@ import { PROXY_PORTS } from "../../../model/ingress/proxy-ports.js";
 import type { HostFirewallPort } from "../kernel/kernel-port.js";
 import type { Forwarding } from "./data-plane-protocol.js";
 
-const INTERVAL_MS = 20_000;
+export const INTERVAL_MS = 20_000;
 /** Legacy iptables does not say whether it has changed, so it is read at one of this many turns. */
-const LEGACY_TURNS = 15;
+export const LEGACY_TURNS = 15;
 
 const MAX_CLOSED_PORTS = 64;
 

@@ -37,6 +37,8 @@ export interface FollowingNode {
   readonly linkName?: string;
   /** Returns a sandbox's address on the gateway bridge. */
   readonly gatewayAddress?: (sandboxId: string) => string | undefined;
+  /** Returns the rule for IPv4 for whose sake the relay refuses a client. */
+  readonly relayRule?: (port: Path["port"], client: string) => string | undefined;
   readonly backendsOf?: (port: MeshPort) => Promise<readonly MeshBackend[]>;
 }
 
@@ -55,8 +57,13 @@ export async function answerFollowClient(
     ? await node.backendsOf?.({ protocol: port.protocol, port: port.publishedPort, family })
     : undefined;
   const client = request.isAnyClient ? exampleClient(request, node.linkName) : request.client;
+  const { links, ways } = followClient({ ...request, client }, node.gatewayAddress, backends);
+  const published = { protocol: port.protocol, port: port.publishedPort } as Path["port"];
+  const rule = delivery === Delivery.RELAYED ? node.relayRule?.(published, client) : undefined;
+  const ofRelay = { blockedBy: `${rule}, which the relay applies to IPv6 too`, isByRule: true, remedy: undefined };
   return {
-    ...followClient({ ...request, client }, node.gatewayAddress, backends),
+    links,
+    ways: rule ? ways.map((way) => ({ ...way, ...ofRelay })) : ways,
     client,
     mesh: backends && { backends },
     host: delivery === Delivery.LOCAL ? hostListeners(port) : undefined,

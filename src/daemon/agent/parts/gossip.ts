@@ -5,6 +5,7 @@ import { savedGatewayAddress } from "../../../agent/network/gateway-addresses.js
 import { membersAccess } from "../../../agent/probe/members.js";
 import { probeAccess } from "../../../agent/probe/probes.js";
 import { withTunnels } from "../../../agent/probe/routes/mesh-backends.js";
+import type { TransportPort } from "../../../model/network/allow-lists.js";
 import { AgentGossip, gossipObstacle } from "../agent-gossip.js";
 import { isInDockerSwarm } from "../docker-swarm.js";
 import type { Part, PartContext } from "../part.js";
@@ -28,6 +29,7 @@ export function gossip({ options, isLeaving, dataPlane, parts }: PartContext): P
     linkName: underlay.linkName,
     halfClosedSeconds: settings.timeouts?.tcpFinS,
     gatewayAddress: (sandboxId: string) => savedGatewayAddress(settings.stateDir, sandboxId),
+    relayRule: (port: TransportPort, client: string) => parts.ipv6Clients.closed?.ruleAgainst(port, client),
     backendsOf: async (port: MeshPort) => withTunnels(await dataPlane.backendsOf(port), offers.view().paths),
   };
   return {

@@ -52,6 +52,7 @@ export function networkReporter({ options: { nodeId, underlay, settings }, dataP
       network,
       endpoints: () => gossip.directory.view().endpoints,
       members: () => gossip.view(),
+      relayOpenings: () => parts.ipv6Clients.closed?.openings ?? [],
       takenSockets: () => parts.ports.takenSockets(),
     }),
   );
