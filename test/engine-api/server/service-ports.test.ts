@@ -1,7 +1,7 @@
 /** Tests which ports of a container are refused beside services. */
 import test from "ava";
-import { PublishedService } from "../../src/api/generated/tswarm/v1/node.js";
-import { bindingRefusal } from "../../src/engine-api/server/attached/service-ports.js";
+import { PublishedService } from "../../../src/api/generated/tswarm/v1/node.js";
+import { bindingRefusal } from "../../../src/engine-api/server/attached/service-ports.js";
 
 const SERVICES = [
   PublishedService.fromPartial({ name: "web", ports: [{ protocol: "tcp", publishedPort: 8080 }] }),
