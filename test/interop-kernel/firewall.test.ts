@@ -92,9 +92,9 @@ test("a move waits for the rules that the check prints, and then the same client
       "m",
       "ip6tables -F INPUT; iptables -S | grep -e '^-A \\(INPUT\\|DOCKER-USER\\) .*tswarm0' | sed s/-A/-D/ | xargs -L1 iptables",
     );
-    const unguarded = (client: string) => [
-      `${client} ${address}:8081`,
-      ...PORTS.map((port) => `${client} [${IPV6.m}]:${port}`),
-    ];
-    t.deepEqual(await open(), [...unguarded("friend"), ...unguarded("stranger")]);
+    // The relay follows the rules that still close the other two ports.
+    const unguarded = ["friend", "stranger"].flatMap((client) =>
+      [address, `[${IPV6.m}]`].map((host) => `${client} ${host}:8081`),
+    );
+    await cluster.until("only port 8081 is open", async () => (await open()).join() === unguarded.join());
   }));

@@ -10,7 +10,7 @@ import { type ServerCall, type ServerRoute, TO_ENGINE } from "../server-call.js"
 import { type AttachedNetworks, isNamed, type NetworkChange, versionOf } from "./attached-networks.js";
 import { lowerCased, readEndpoint } from "./create-request.js";
 import { passOn, replyOf } from "./engine-calls.js";
-import { type HostSettings, publishedServices, refuseServicePorts } from "./service-ports.js";
+import { type HostSettings, publishedServices, servicePortRefusal } from "./service-ports.js";
 
 /** The fields of an inspected container that are needed here. */
 interface Inspected {
@@ -18,7 +18,7 @@ interface Inspected {
   readonly Name: string;
   readonly Config: { readonly Labels?: Readonly<Record<string, string>> | null };
   readonly State?: { readonly Running: boolean };
-  readonly HostConfig: HostSettings & { readonly Runtime: string };
+  readonly HostConfig: HostSettings & { readonly Runtime: string; readonly AutoRemove?: boolean };
   readonly NetworkSettings: { readonly Networks?: Readonly<Record<string, unknown>> | null };
 }
 
@@ -125,6 +125,15 @@ export function connectRoutes({ engine, facts }: Backends, networks: AttachedNet
     return reply;
   };
 
+  async function checkPorts(call: ServerCall, { Id, HostConfig }: Inspected): Promise<void> {
+    const refusal = await servicePortRefusal(facts, HostConfig);
+    if (refusal === undefined) return;
+    // The engine removes such a container when its start fails, and "docker run --rm" waits for that.
+    if (HostConfig.AutoRemove)
+      await engine.request({ method: "DELETE", url: `${versionOf(call)}/containers/${Id}?v=1` });
+    throw new ApiError(500, refusal);
+  }
+
   /** A route for a request after which the agent must know the container's new state. */
   const containerRoute = (action: "start" | "restart" | "rename"): ServerRoute => ({
     method: "POST",
@@ -134,7 +143,7 @@ export function connectRoutes({ engine, facts }: Backends, networks: AttachedNet
       const mayClash = action !== "rename" && (await publishedServices(facts)).length > 0;
       if (!hasAttached && !mayClash) return TO_ENGINE;
       const container = await inspect(call, call.params.id!);
-      if (mayClash && !container.State?.Running) await refuseServicePorts(facts, container.HostConfig);
+      if (mayClash && !container.State?.Running) await checkPorts(call, container);
       if (!hasAttached) return TO_ENGINE;
       const reply = replyOf(await passOn(engine, call));
       // Without the OCI runtime, a container is attached only when it runs already.

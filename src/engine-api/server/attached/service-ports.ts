@@ -5,7 +5,6 @@ import type { PublishedService } from "../../../api/generated/tswarm/v1/node.js"
 import type { InterfaceAddress } from "../../../model/ports/host-address.js";
 import { socketText, takesSocket } from "../../../model/ports/host-listeners.js";
 import { rangeEnds } from "../../../model/ports/ports.js";
-import { ApiError } from "../../route.js";
 import type { NodeInfoCache } from "../node-info-cache.js";
 import { EXCLUSIVE_MODE } from "./create-request.js";
 
@@ -25,15 +24,13 @@ export async function publishedServices(facts: NodeInfoCache): Promise<readonly 
   return (await facts.info().catch(() => undefined))?.publishedServices ?? [];
 }
 
-/** @throws ApiError */
-export async function refuseServicePorts(facts: NodeInfoCache, settings: HostSettings): Promise<void> {
+export async function servicePortRefusal(facts: NodeInfoCache, settings: HostSettings): Promise<string | undefined> {
   const own = Object.entries(networkInterfaces()).flatMap(([interfaceName, some = []]) =>
     some.map(({ address }) => ({ interfaceName, address })),
   );
   for (let retry = 0; ; retry++) {
     const refusal = bindingRefusal(settings, await publishedServices(facts), own);
-    if (refusal === undefined) return;
-    if (retry === RETRIES) throw new ApiError(500, refusal);
+    if (refusal === undefined || retry === RETRIES) return refusal;
     await sleep(RETRY_DELAY_MS);
   }
 }
