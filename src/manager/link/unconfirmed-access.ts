@@ -32,7 +32,8 @@ export async function unconfirmedAccess(
         const isConfirmed =
           !links.hasMissedLimits(node.id, service.id) &&
           (!withTasks.has(node.id) || (await answers(node.id, service.id)));
-        return isConfirmed ? [] : { serviceName: serviceName(service), hostname: hostnameOf(node) };
+        const isLinked = links.isLinked(node.id);
+        return isConfirmed ? [] : { serviceName: serviceName(service), hostname: hostnameOf(node), isLinked };
       });
     });
   });

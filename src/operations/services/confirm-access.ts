@@ -15,6 +15,8 @@ import { Status } from "../rpc-status.js";
 
 /** Time for an agent that restarts or follows a new leader, and for the cluster to find that a host is off. */
 const PATIENCE_MS = 15_000;
+/** Time for a node that is linked, whose proxy may have to reload for many deployments on a busy host. */
+const SLOW_NODE_MS = 90_000;
 const QUIET_MS = 1000;
 const MAX_NAMES = 5;
 
@@ -47,21 +49,25 @@ export async function confirmAccess(
   onWait?: (line: string) => void,
 ): Promise<void> {
   if (serviceIds.length === 0) return;
-  const options = { now: () => performance.now(), signal: new AbortController().signal, waitTimeoutMs: PATIENCE_MS };
+  const options = { now: () => performance.now(), signal: new AbortController().signal, waitTimeoutMs: SLOW_NODE_MS };
+  let absentSinceMs: number | undefined;
   const timer = setTimeout(() => onWait?.("waiting for the nodes to confirm the new restrictions"), QUIET_MS);
   let failure = "";
   const isConfirmed = await poll(options, async () => {
+    let areLinked = false;
     try {
       const { entries } = await connection.call(InspectorService.listUnconfirmed, { serviceIds });
       if (entries.length === 0) return true;
       failure = unconfirmedText(entries);
+      areLinked = entries.every(({ isLinked }) => isLinked);
     } catch (error) {
       // A leader of Docker's enforces no restriction. COMPAT(0.7.0): its leader lacks the call too.
       if (hasStatus(error, Status.UNIMPLEMENTED)) return true;
       if (!(error instanceof ClientError) || !isTemporary(error)) throw error;
       failure = `the new restrictions are stored, but the nodes could not be asked whether they enforce them; ${error.message}`;
     }
-    return undefined;
+    absentSinceMs = areLinked ? undefined : (absentSinceMs ?? options.now());
+    return absentSinceMs !== undefined && options.now() - absentSinceMs >= PATIENCE_MS ? false : undefined;
   }).finally(() => clearTimeout(timer));
   if (!isConfirmed) throw new ClientError(failure);
 }
@@ -78,7 +84,7 @@ function unconfirmedText(entries: ListUnconfirmedResponse["entries"]): string {
   const nodes = nodeList([...new Set(entries.map(({ hostname }) => hostname))].sort());
   return (
     `the new restrictions of ${services} are stored, but ${nodes} may still apply the earlier ones; ` +
-    "nothing was undone, and a node applies them as soon as its tswarmd is connected again; " +
+    "nothing was undone, and a node applies them as soon as it can; " +
     'to see what is wrong there, run "tsctl why"'
   );
 }
