@@ -2,12 +2,9 @@
 import type { ExecutionContext } from "ava";
 import { oneLine } from "../../../src/model/text/message-parts.js";
 import { type File, labelled, pulled } from "./files.js";
-import { type Shop, scenario } from "./shop.js";
+import { type Outcome, type Shop, scenario } from "./shop.js";
 
-interface Outcome {
-  readonly status: number;
-  readonly output: string;
-}
+type Ending = Pick<Outcome, "status" | "output">;
 
 const UNCONFIRMED = /the new restrictions of shop_db are stored, but nodes host1, host2, host3 may still apply/;
 
@@ -15,7 +12,7 @@ function allowing(list: string, version = "v1"): File {
   return { services: { db: labelled({ ...pulled(version), ports: ["5432:5432"] }, { "tswarm.allow-from": list }) } };
 }
 
-function fails(t: ExecutionContext, shop: Shop, { status, output }: Outcome, list: string): void {
+function fails(t: ExecutionContext, shop: Shop, { status, output }: Ending, list: string): void {
   const [service] = shop.site.store.view((read) => read.all("service"));
   t.regex(oneLine(output), UNCONFIRMED);
   t.deepEqual([status, service!.spec!.annotations!.labels["tswarm.allow-from"]], [1, list], "nothing is undone");

@@ -7,7 +7,7 @@ import {
 } from "../../../src/api/generated/tswarm/v1/address_check.js";
 import { oneLine } from "../../../src/model/text/message-parts.js";
 import type { Storage } from "../host.js";
-import { BUILT, configured, type File, labelled, pulled, routed } from "./files.js";
+import { BUILT, configured, type File, pulled, routed } from "./files.js";
 import { answering, crashing, NEVER, SECOND } from "./programs.js";
 import { scenario } from "./shop.js";
 
