@@ -28,9 +28,19 @@ export type Action =
   | { readonly kind: "scale"; readonly serviceId: string; readonly replicas: number }
   | { readonly kind: "update-image"; readonly serviceId: string; readonly image: string }
   /** Without a revision, it returns to the previous specification. */
-  | { readonly kind: "roll-back"; readonly serviceId: string; readonly revision?: number }
+  | {
+      readonly kind: "roll-back";
+      readonly serviceId: string;
+      readonly revision?: number;
+      readonly values?: ValueChoice;
+    }
   /** Without a release, it returns to the last one that converged before what runs now. */
-  | { readonly kind: "roll-back-stack"; readonly stack: string; readonly release?: number }
+  | {
+      readonly kind: "roll-back-stack";
+      readonly stack: string;
+      readonly release?: number;
+      readonly values?: ValueChoice;
+    }
   | { readonly kind: "restart"; readonly serviceId: string }
   | { readonly kind: "drain" | "activate"; readonly nodeId: string }
   | { readonly kind: "run-job"; readonly serviceId: string }
@@ -38,6 +48,9 @@ export type Action =
   | { readonly kind: "back-up"; readonly volume: string; readonly target?: string }
   /** Without the id of a backup, the leader chooses the newest one, unless there is reason to doubt it. */
   | { readonly kind: "restore"; readonly volume: string; readonly target?: string; readonly backup?: string };
+
+/** What a rollback does with the values that a later release has replaced. */
+export type ValueChoice = "keep" | "restore";
 
 /** A value of an action that the user picks from a list which only the plan has. */
 export interface PlanChoice {

@@ -92,7 +92,10 @@ test("a write that widens a list warns and is an event, and one that narrows it 
   t.is((await run(`${CREATE} -p 5432:5432 --allow-from 10.0.0.0/24 --allow-to public`)).stderr, "");
   const update = async (flags: string) => (await run(`service update --detach db ${flags}`)).stderr;
   t.is(await update("--allow-from-rm 10.0.0.0/24 --allow-from-add 10.0.0.1"), "");
-  t.regex((await run("service rollback --detach db")).stderr, /allow-from becomes less strict: .* such as 10.0.0.0\n$/);
+  t.regex(
+    (await run("service rollback --allow-opening --detach db")).stderr,
+    /allow-from becomes less strict: .* such as 10.0.0.0\n$/,
+  );
   t.regex(
     (await run("service inspect --pretty db")).stdout,
     /Allowed clients: +10.0.0.0\/24\nAllowed destinations: +public\n/,
@@ -197,7 +200,7 @@ test("a stack with 10,000 prefixes is deployed, shown briefly, and rolled back w
   for (const line of [
     "service inspect --pretty shop_db",
     "service history shop_db",
-    "stack rollback --yes --verify 0s shop",
+    "stack rollback --allow-opening --yes --verify 0s shop",
   ]) {
     outputs.push(await run(line));
   }

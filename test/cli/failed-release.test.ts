@@ -159,7 +159,7 @@ const CASES: Readonly<Record<string, Case>> = {
       LIST,
       "- shop_web was rolled back, and runs release 1.",
       "- shop_admin runs the new release 2.",
-      'If you accept this risk, use "tsctl stack rollback", which removes shop_admin.',
+      'If you accept this risk, use "tsctl stack rollback", which removes shop_admin, unless that would open a protected URL.',
     ],
   },
   "an automatic rollback that stops says what it has removed, and advises no repetition": {

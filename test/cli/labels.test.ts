@@ -274,7 +274,7 @@ test("a service that has a pasted restriction is named, and can be scaled, rolle
   const correction = `service update -d --label-rm ${PASTED} --allow-to-rm 255.255.0.0 db`;
   await succeeds(correction);
   t.deepEqual(await causes(tsctl), []);
-  await succeeds("service rollback -d db");
+  await succeeds("service rollback --allow-opening -d db");
   t.deepEqual(cluster.service(id)!.spec!.annotations!.labels, labels);
 
   await succeeds(correction);

@@ -205,7 +205,7 @@ test("five releases keep their revisions, images and secrets", async (t) => {
     (await succeed("stack history shop")).stderr,
     `releases before 3 cannot be restored any more\nrelease 4 cannot be restored: ${gone}\n`,
   );
-  await succeed("stack rollback -d --yes --to 3 shop");
+  await succeed("stack rollback -d --yes --restore-values --to 3 shop");
   t.deepEqual(images(), ["web:3", "worker:3"]);
 });
 

@@ -42,7 +42,7 @@ const CASES: Readonly<
   ],
   "a rollback": [
     [create("web", ""), update(`--label-add tswarm.http.${PASSWORD}`)],
-    "service rollback --detach web",
+    "service rollback --allow-opening --detach web",
     /no longer asks for a password/,
   ],
   "a key that leaves a policy": [

@@ -101,7 +101,7 @@ test.serial(
     );
 
     t.is(host.inTask("shop_web", "cat", "/run/secrets/password"), "second");
-    cluster.control(["stack", "rollback", "--yes", "--detach", "shop"]);
+    cluster.control(["stack", "rollback", "--yes", "--restore-values", "--detach", "shop"]);
     await host.untilPrints("shop_web", "cat /run/secrets/password", /^first$/);
   },
 );
@@ -135,7 +135,7 @@ test.serial(
     t.is(host.tsctl("-s", cluster.socket, "-f", archive.path("blog/compose.yaml"), "up", "--no-wait"), "");
     t.deepEqual(specs(), before);
 
-    cluster.control(["stack", "rollback", "--yes", "--detach", "blog"]);
+    cluster.control(["stack", "rollback", "--yes", "--restore-values", "--detach", "blog"]);
     await host.untilPrints("blog_web", files, /^hello\s+first\s+one\s/);
   },
 );

@@ -175,7 +175,7 @@ test.serial(
     t.like(host.shown("env", "ls", "-p", "shop"), [{ name: "COLOR", isPending: false }]);
     await cluster.until("the webhook hears of the deployment", () => messages().includes("in blue"));
 
-    cluster.control(["stack", "rollback", "--yes", "--detach", "--to", "1", "shop"]);
+    cluster.control(["stack", "rollback", "--yes", "--restore-values", "--detach", "--to", "1", "shop"]);
     await host.untilPrints("shop_web", values, /^red hello production first old-key\n$/);
   },
 );

@@ -55,7 +55,7 @@ test("three services return to their earlier images and secret within 5 s beyond
   try {
     await untilAllAnswer("v2 key2");
     beganMs = Date.now();
-    t.log((await bed.succeed("tsctl stack rollback --yes shop")).stdout);
+    t.log((await bed.succeed("tsctl stack rollback --yes --restore-values shop")).stdout);
     t.log(`the command took ${Date.now() - beganMs} ms`);
     await untilAllAnswer("v1 key1");
   } finally {

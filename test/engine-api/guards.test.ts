@@ -119,7 +119,10 @@ test.serial(
       { message },
     );
 
-    t.regex(await tsctl("service rollback shop_app"), /the change stops sending the service's traffic through/);
+    t.regex(
+      await tsctl("service rollback --allow-opening shop_app"),
+      /the change stops sending the service's traffic through/,
+    );
     await tsctl(await deploy(stack(SIDECAR)));
     const undo = { serviceId: id, serviceVersion: service("app").meta?.version, spec, restoredSpecVersion };
     await cluster.call(ServiceImagesService.update, ServiceWrite.fromPartial(undo));
@@ -262,4 +265,21 @@ withDocker("docker's prune removes no service of a project, but its stack rm doe
   }
   await docker.docker("stack rm shop");
   t.deepEqual(["web", "db"].filter(service), []);
+});
+
+test("docker keeps a list through its rollback, and a list that was set by hand through its deployments", async (t) => {
+  const { cluster, docker, deploy, tsctl } = await start(t);
+  const labels = () => cluster.manager.store.view((read) => read.all("service"))[0]!.spec!.annotations!.labels;
+  const app = (own: object = {}) => ({ app: { image: "app:1", deploy: { replicas: 0, labels: own } } });
+  const run = async (line: string) => {
+    await cluster.manager.idle();
+    return docker.warnings(line);
+  };
+  await tsctl(await deploy(app()));
+  await run("service update --detach --label-add tswarm.allow-to=none shop_app");
+  t.regex(await run("service rollback --detach shop_app"), /keeps the present label tswarm.allow-to/);
+  await run(await deploy(app()));
+  t.like(labels(), { "tswarm.allow-to": "none", "tswarm.stack.set-by-hand": "tswarm.allow-to" });
+  await run(await deploy(app({ "tswarm.allow-to": "public" })));
+  t.like(labels(), { "tswarm.allow-to": "public", "tswarm.stack.set-by-hand": undefined });
 });

@@ -11,6 +11,8 @@ import type { Site } from "./site.js";
 import type { Step, Story } from "./story.js";
 
 export const DEPLOY = { kind: "deploy", client: "tsctl", flags: ["--prune"] } as const satisfies Step;
+/** The rules expect a rollback to restore all earlier settings. */
+const EXACTLY = ["--allow-opening", "--restore-values"];
 const PATIENCE = ["--timeout", "3m"];
 const WAITING = [...PATIENCE, "--verify", "3s"];
 const ACTIVATIONS = 20;
@@ -104,13 +106,13 @@ export class Player {
         ]);
       }
       case "stack rollback":
-        return tsctl("stack", "rollback", "--yes", ...PATIENCE, stack);
+        return tsctl("stack", "rollback", "--yes", ...EXACTLY, ...PATIENCE, stack);
       case "scale":
         return tsctl("service", "scale", "--detach", `${service}=${step.replicas}`);
       case "service update":
         return tsctl("service", "update", "--detach", "--env-add", `VERSION=${step.version}`, service);
       case "service rollback":
-        return tsctl("service", "rollback", "--detach", service);
+        return tsctl("service", "rollback", "--detach", ...EXACTLY, service);
       case "service rm":
         return this.#run(step, "docker", ["service", "rm", service]);
       case "backup":

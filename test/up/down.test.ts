@@ -40,18 +40,18 @@ test("after down, up finds the secret that was in use, and a rollback returns to
     writeFileSync(key, version);
     await up({ image: version, secrets: ["key"] });
   }
-  await run("stack rollback --detach --yes --to 1 shop");
+  await run("stack rollback --restore-values --detach --yes --to 1 shop");
   rmSync(key);
   t.notRegex(await run("down"), /secret/);
   t.deepEqual(store.view(orphanedReleases), []);
   t.is(await run("stack history -q shop"), "1\n2\n3\n");
   t.regex(oneLine(await run("down")), /shop is down already/);
-  t.regex(oneLine(await run("stack rollback --detach --yes --to 2 shop", 1)), /the project is down/);
+  t.regex(oneLine(await run("stack rollback --restore-values --detach --yes --to 2 shop", 1)), /the project is down/);
 
   await up({ image: "c", secrets: ["key"] });
   t.deepEqual(state(), ["c:latest", "shop_key"]);
   const { networks } = task();
-  await run("stack rollback --detach --yes --to 2 shop");
+  await run("stack rollback --restore-values --detach --yes --to 2 shop");
   t.deepEqual([state(), task().networks], [["b:latest", "shop_key.2"], networks]);
 });
 

@@ -94,7 +94,7 @@ for (const [use, files] of Object.entries({ interpolation: {}, env_file: web("im
 test("a checkout goes back and forth, also by a rollback, whose plan has the names", async (t) => {
   const { alice, bob, tsctl } = await start(t);
   for (const files of [OLD, NEW, OLD, NEW]) await alice.write(files).up();
-  const plan = await tsctl("stack rollback --to 3 --yes --detach shop");
+  const plan = await tsctl("stack rollback --to 3 --restore-values --yes --detach shop");
   t.regex(plan, /^ {2}env DB: changed$/m);
   t.regex(plan, /^ {2}secret key: shop_key\S* → shop_key/m);
   t.notRegex(plan, /leaked|rotated/);

@@ -100,7 +100,7 @@ test("a fresh clone deploys the stored values, and replaces no task if they are 
 test("env ls names the values that a rollback has taken from the tasks, until they are deployed again", async (t) => {
   const shop = await start(t, { "compose.yaml": SHOP });
   const named = async () => (await shop.run("env ls -p shop")).match(/^\w+(?= .*newer than the running release)/gm);
-  const rollBack = (release: number) => shop.run(`stack rollback --to ${release} --yes --detach shop`);
+  const rollBack = (release: number) => shop.run(`stack rollback --to ${release} --restore-values --yes --detach shop`);
   await shop.change(VALUES);
   await shop.up();
   await shop.change({ PASSWORD: "value-two" });

@@ -93,7 +93,12 @@ export async function playOrder(t: ExecutionContext, seed: number): Promise<void
         pipeline.attempt(line, { TAG: `${++count}` }, `127.0.0.1:${cluster.manager.remotePort}`),
       );
     },
-    () => judge("rollback", execute(["-s", cluster.socket, "service", "rollback", "-d", "shop_web"]), true),
+    () =>
+      judge(
+        "rollback",
+        execute(["-s", cluster.socket, "service", "rollback", "--restore-values", "-d", "shop_web"]),
+        true,
+      ),
     () => judge("down", alice.checkout.attempt("down")).then(() => up(pick([alice, bob, stale]))),
   ];
   if (seed % 2 === 0) {

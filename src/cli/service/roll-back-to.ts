@@ -1,18 +1,22 @@
-/** Implements what `tsctl service rollback` does with the history: `--to`, and the warning about releases. */
+/** Carries out `tsctl service rollback`, with its question and its warnings. */
 
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import type { Revision } from "../../api/generated/tswarm/v1/history.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import type { Connection } from "../../operations/connection.js";
 import { unlessFailed } from "../../operations/failure.js";
 import { listReleases } from "../../operations/history/releases.js";
-import { findRevision, listRevisions, rollBackTo } from "../../operations/history/revisions.js";
+import { findRevision, listRevisions, planServiceRollback, rollBackTo } from "../../operations/history/revisions.js";
 import { resumedText, resumes } from "../../operations/jobs/pause-label.js";
 import { serviceName } from "../../operations/objects.js";
+import { rollBackService } from "../../operations/services/change-service.js";
 import { allowsEmptyVolumes } from "../empty-volumes-flag.js";
 import type { Invocation } from "../invocation.js";
 import { warnOfUpdate } from "../member-warnings.js";
+import { printNotes } from "../render/notes.js";
 import { printWarnings } from "../render/warnings.js";
+import { askAboutValues, readChoices } from "../rollback-choices.js";
 import { parseWhole } from "../values/amount.js";
 import { warnOfVolumes } from "./volume-warnings.js";
 
@@ -36,9 +40,7 @@ export async function rollBackToRevision(
     return;
   }
   const { spec } = revision;
-  await withRollbackWarnings(invocation, connection, service, spec, () =>
-    rollBackTo(connection, service, number, allowsEmptyVolumes(invocation)),
-  );
+  await rollBack(invocation, connection, service, revision);
   // Those who go back to an earlier image rarely think of the scale that the service had then.
   const before = replicasOf(service.spec);
   const after = replicasOf(spec);
@@ -52,20 +54,32 @@ export async function rollBackToRevision(
     ]);
 }
 
-/** Finds the warnings about a rollback beforehand, and prints them once the leader has accepted it. */
-export async function withRollbackWarnings(
+/**
+ * Finds the warnings about a rollback beforehand, and prints them once the leader has accepted it.
+ * @param revision undefined for the previous specification
+ */
+export async function rollBack(
   invocation: Invocation,
   connection: Connection,
   service: Service,
-  spec: ServiceSpec | undefined,
-  rollBack: () => Promise<unknown>,
+  revision?: Revision,
 ): Promise<void> {
   const { terminal } = invocation;
+  let choices = readChoices(invocation);
+  let plan = await planServiceRollback(connection, service, revision, choices);
+  if (choices.keepsValues === undefined && plan.outcome?.replaced.length) {
+    choices = await askAboutValues(invocation, choices, plan.outcome.replaced);
+    plan = await planServiceRollback(connection, service, revision, choices);
+  }
+  const { spec, outcome } = plan;
   const held: string[] = [];
   const holding = { ...invocation, terminal: { ...terminal, writeError: (text: string) => void held.push(text) } };
-  if (spec) await warnOfVolumes(holding, connection, { current: service, spec, isRollback: true });
+  if (spec) await warnOfVolumes(holding, connection, { current: service, spec, isRollback: true }, !revision);
   if (spec) await warnOfUpdate(holding, connection, service, spec, "rollback");
-  await rollBack();
+  const allowsEmpty = allowsEmptyVolumes(invocation);
+  if (revision) await rollBackTo(connection, service, revision.number, allowsEmpty, choices);
+  else await rollBackService(connection, service, allowsEmpty, choices);
+  printNotes(terminal, outcome?.kept ?? []);
   for (const text of held) terminal.writeError(text);
   if (spec && resumes(service.spec, spec)) printWarnings(terminal, [resumedText(serviceName(service))]);
 }

@@ -2,23 +2,24 @@ import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { Connection } from "../../operations/connection.js";
 import { findService, serviceName } from "../../operations/objects.js";
-import { changeService, rollBackService } from "../../operations/services/change-service.js";
+import { changeService } from "../../operations/services/change-service.js";
 import { confirmAccess, servicesToConfirm } from "../../operations/services/confirm-access.js";
 import { addBudgetFlag, applyBudgetFlag } from "../budget-flag.js";
 import { checkAlgorithmSupport } from "../cluster/load-balancer.js";
 import type { CommandDefinition } from "../command-maker.js";
-import { addEmptyVolumesFlag, allowsEmptyVolumes } from "../empty-volumes-flag.js";
+import { addEmptyVolumesFlag } from "../empty-volumes-flag.js";
 import { UsageError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action, Invocation } from "../invocation.js";
 import { warnOfUpdate } from "../member-warnings.js";
 import { printChanged } from "../render/list.js";
+import { addChoiceFlags } from "../rollback-choices.js";
 import { findForUpdate } from "./find-references.js";
 import { resolveFor, warnOfImages } from "./image-warnings.js";
 import { readNewCommand, refuseImageAsArgument } from "./misplaced-image.js";
 import { warnOfPorts } from "./port-warnings.js";
 import { addWaitFlags, detachFrom, readWaitFlags, waitForService } from "./progress/wait.js";
-import { parseRevision, rollBackToRevision, warnOfHalfRelease, withRollbackWarnings } from "./roll-back-to.js";
+import { parseRevision, rollBack, rollBackToRevision, warnOfHalfRelease } from "./roll-back-to.js";
 import { addChangeFlags, addForceFlag, asksForChange, readServiceUpdate } from "./spec/update.js";
 import { warnOfVolumes } from "./volume-warnings.js";
 
@@ -114,17 +115,12 @@ async function confirmChange(
   await confirmAccess(connection, servicesToConfirm([{ before, spec }]), onWait);
 }
 
-function rollBack(invocation: Invocation, connection: Connection, service: Service): Promise<void> {
-  return withRollbackWarnings(invocation, connection, service, service.previousSpec, () =>
-    rollBackService(connection, service, allowsEmptyVolumes(invocation)),
-  );
-}
-
 /** Defines `tsctl service rollback` and its flags. */
 export const SERVICE_ROLLBACK_COMMAND: CommandDefinition = {
   configure(command) {
     command.option("--to <revision>", "Revision to return to (default: the previous specification)");
     addEmptyVolumesFlag(command);
+    addChoiceFlags(command);
     addBudgetFlag(command);
     addWaitFlags(command);
   },

@@ -1,6 +1,5 @@
 /** Says what a change of a service means for volumes, HTTP routes and restricted ports, before the change is made. */
 
-import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { clusterDigest, isClusterImage } from "../../model/images/cluster-images.js";
 import { clientRefusals, labelsOfService } from "../../model/labels/label-faults.js";
 import { listWarnings } from "../../model/network/listed-ports.js";
@@ -22,7 +21,8 @@ import { printWarnings } from "../render/warnings.js";
 export async function warnOfVolumes(
   invocation: Invocation,
   connection: Connection,
-  change: ServiceChange & { readonly current: Partial<Pick<Service, "previousSpec">> | undefined },
+  change: ServiceChange,
+  isPlainRollback = false,
 ): Promise<readonly string[]> {
   const [pasted] = change.isRollback
     ? []
@@ -34,7 +34,7 @@ export async function warnOfVolumes(
   const own = specWarnings(change.current?.spec, change.spec, networks);
   const warnings = [...(await Promise.all(found)).flat(), ...own];
   const { current, spec } = change;
-  const write = { spec, before: current?.spec, isRollback: spec === current?.previousSpec };
+  const write = { spec, before: current?.spec, isRollback: isPlainRollback };
   const [unknown] = await featureRefusals(connection, () => [write]);
   if (unknown) throw new ClientError(unknown.reason);
   // A label that is going to be refused is named once, as the error. So is a port that would have opened.

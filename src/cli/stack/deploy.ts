@@ -11,6 +11,7 @@ import { addressWarnings } from "../../rollout/checks/check-changes.js";
 import { remove } from "../../rollout/clean-up.js";
 import { type DeploymentSettings, deploymentOfFiles } from "../../rollout/plan/deployment-plan.js";
 import type { StackPlan } from "../../rollout/plan/plan.js";
+import { untrackedValues } from "../../stacks/checkout/observe-values.js";
 import { ambiguityLines } from "../../stacks/deploy/ambiguous-names.js";
 import { createObjects } from "../../stacks/deploy/create-objects.js";
 import { leftByUndo } from "../../stacks/deploy/data-left-behind.js";
@@ -22,6 +23,7 @@ import { CommandError, ExitCode, UsageError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Invocation } from "../invocation.js";
 import { warnOfDeployment } from "../member-warnings.js";
+import { printNotes } from "../render/notes.js";
 import { printWarnings } from "../render/warnings.js";
 import { markAnswers } from "../short-help.js";
 import { reportAddresses } from "./addresses/report.js";
@@ -30,6 +32,7 @@ import { refuseIgnoredAccess } from "./changed-networks.js";
 import { composeWarnings } from "./compose-warnings.js";
 import { StackDisplay } from "./display.js";
 import { ENDING_HOLDS, NO_UNDO, refuseHeldImages, settleHolds } from "./holds.js";
+import { keptByHandLines } from "./kept-by-hand.js";
 import { type LoadedStack, planStack, readResolve } from "./load.js";
 import type { PlanBasis } from "./plan-basis.js";
 import { driftLines, pauseLines, planSummary, replacementLines, rightsLines, upToDateText } from "./plan-text.js";
@@ -137,6 +140,7 @@ export async function deployLoaded(
     // --strict does not count these: they are guesses, and must not fail a deployment that repairs a service.
     printWarnings(given.terminal, await composeWarnings(connection, stack, plan, !settings.detach));
     printWarnings(given.terminal, guesses);
+    if (!flags.isSet("--quiet") && !isImagesOnly) printNotes(given.terminal, keptByHandLines(plan));
     printWarnings(given.terminal, await addressWarnings(connection, plan, live, prunes));
     await warnOfDeployment(given, connection, plan);
     printWarnings(given.terminal, await renamedStackWarnings(connection, plan, live));
@@ -157,7 +161,10 @@ export async function deployLoaded(
     for (const line of replacementLines(plan)) display.tell(line);
     await prepare(connection, plan, display, rollsBack);
     await endOtherHolds?.();
-    const origin = originOf(plan, source, built !== undefined);
+    const origin = {
+      ...originOf(plan, source, built !== undefined),
+      untracked: untrackedValues(checkout.values, plan),
+    };
     const ofFiles = deploymentOfFiles(plan, live, [...display.changes], {
       ...own,
       ...(wasHeld && ENDING_HOLDS),

@@ -2,6 +2,7 @@
 
 import { ServiceRollback_Action as RollbackAction } from "../../api/generated/tswarm/v1/releases.js";
 import { changesServices } from "../../model/stacks/deployments.js";
+import { KEEP_FLAG, replacedText } from "../../model/updates/rollback-choices.js";
 import { refuseHeld } from "../../operations/recovery.js";
 import { confirmAccess, narrowedServices } from "../../operations/services/confirm-access.js";
 import { removalNotes } from "../../operations/volumes/left-by-removal.js";
@@ -26,6 +27,7 @@ import { printJson } from "../render/list.js";
 import { printNotes } from "../render/notes.js";
 import { visible } from "../render/table.js";
 import { printWarnings } from "../render/warnings.js";
+import { addChoiceFlags, askAboutValues, readChoices } from "../rollback-choices.js";
 import { addWaitFlags } from "../service/progress/wait.js";
 import { checkOptions } from "../service/volume-warnings.js";
 import { parseWhole } from "../values/amount.js";
@@ -41,6 +43,7 @@ const rollBack: Action = async (invocation) => {
   const settings = readSettings(invocation);
   const message = readMessage(flags);
   let wanted = flags.value("--to", (text, flag) => parseWhole(text, flag, 1)) ?? 0;
+  let choices = readChoices(invocation);
   const connection = await invocation.connect();
   await refuseHeld(connection, (held) => held.stack === stack, "nothing was changed");
   const display = new StackDisplay(invocation, flags.isSet("--quiet"));
@@ -50,10 +53,18 @@ const rollBack: Action = async (invocation) => {
     allowsPending: flags.isSet(PENDING_FLAG),
   };
   return withCurrentPlan(stack, display, async () => {
-    const plan = await readRollbackPlan(connection, stack, wanted, allowsEmptyVolumes(invocation));
+    const readPlan = () => readRollbackPlan(connection, stack, wanted, allowsEmptyVolumes(invocation), choices);
+    let plan = await readPlan();
     if (plan.isUndone) return showUndone(invocation, plan);
     // If the plan has to be made again, it must keep the target that the user has seen.
     wanted = plan.release.number;
+    const replaced = choices.keepsValues === undefined ? (plan.outcome?.replaced ?? []) : [];
+    if (replaced.length > 0 && flags.isSet("--dry-run")) {
+      printWarnings(invocation.terminal, [`${replacedText(replaced)}; to keep the newer values, add ${KEEP_FLAG}`]);
+    } else if (replaced.length > 0) {
+      choices = await askAboutValues(invocation, choices, replaced);
+      plan = await readPlan();
+    }
     const deployment = deploymentOfRollback(plan, message, settings);
     await checkRollbackFeatures(connection, deployment);
     const hasChanges = changesServices(deployment);
@@ -73,7 +84,8 @@ const rollBack: Action = async (invocation) => {
     if (outcome !== ExitCode.success) return outcome;
     if (!settings.detach)
       await confirmAccess(connection, narrowedServices(deployment.services), (line) => display.tell(line));
-    const done = `${hasChanges ? "" : "nothing to change: "}the stack ${stack} runs release ${wanted}`;
+    const apart = plan.outcome?.kept.length ? ", apart from what the rollback keeps" : "";
+    const done = `${hasChanges ? "" : "nothing to change: "}the stack ${stack} runs release ${wanted}${apart}`;
     display.conclude(settings.detach ? `not waiting: "tsctl stack ps ${stack}" shows the progress` : done);
     await reportAddresses(invocation, connection, stack, beganMs);
     return outcome;
@@ -91,11 +103,13 @@ export const STACK_ROLLBACK_COMMAND: CommandDefinition = {
       .option("-y, --yes", "Do not ask for confirmation");
     addMessageFlag(command);
     addEmptyVolumesFlag(command);
+    addChoiceFlags(command);
     addBudgetFlag(command);
     addWaitFlags(command);
   },
   helpText: `
 All services return to the images, settings, secrets and configs of the release.
+Access that was restricted since stays restricted.
 Data is not rolled back, so database migrations are not undone.
 
 Examples:

@@ -1,8 +1,9 @@
 /** Scales, updates, restarts and rolls back services, as the commands of `tsctl service` do. */
+
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import type { FieldChange, Revision } from "../../api/generated/tswarm/v1/history.js";
+import type { FieldChange, Revision, RollbackOutcome } from "../../api/generated/tswarm/v1/history.js";
 import { PlannerService } from "../../api/generated/tswarm/v1/planner.js";
 import { type ImageReport, ResolveImages } from "../../api/generated/tswarm/v1/service_images.js";
 import { specChanges } from "../../model/history/spec-changes.js";
@@ -16,7 +17,7 @@ import { refusalOf } from "../../model/status/sentence-facts.js";
 import { containerOf } from "../../model/workload.js";
 import type { Connection } from "../../operations/connection.js";
 import { ClientError, NotFoundError } from "../../operations/failure.js";
-import { findRevision, listRevisions, rollBackTo } from "../../operations/history/revisions.js";
+import { findRevision, listRevisions, planServiceRollback, rollBackTo } from "../../operations/history/revisions.js";
 import { hasTags, previewImages } from "../../operations/image/service-writes.js";
 import { listNetworks, listNodes, networkName, nodeName, serviceName } from "../../operations/objects.js";
 import { refuseHeld } from "../../operations/recovery.js";
@@ -24,10 +25,11 @@ import { changeService, restartOptions, rollBackService } from "../../operations
 import { scaledMode, withImage } from "../../operations/services/service-edits.js";
 import { checkChange, networksToCheck } from "../../operations/volumes/check-service.js";
 import { routeWarnings } from "../../operations/warnings/route-warnings.js";
-import type { Action, ActionPlan } from "../protocol.js";
+import type { Action, ActionPlan, ValueChoice } from "../protocol.js";
 import { updateEffects } from "./effects.js";
 import { checkOptions, findImage, readImage } from "./images.js";
 import { type ActionContext, basisOf, OutdatedPlanError, type PreparedAction } from "./prepared-action.js";
+import { choicesOf, withValueChoice } from "./value-choice.js";
 
 type ServiceAction = Exclude<Extract<Action, { readonly serviceId: string }>, { readonly kind: "run-job" }>;
 type Specified = Service & { readonly spec: ServiceSpec };
@@ -41,7 +43,12 @@ interface Edit {
   readonly isRestart?: boolean | undefined;
   /** What to say about the image unless the leader looks it up. */
   readonly imageWarning?: string | undefined;
-  readonly rollback?: { readonly revision: number | undefined; readonly undone: readonly Revision[] };
+  readonly rollback?: {
+    readonly revision: number | undefined;
+    readonly undone: readonly Revision[];
+    readonly outcome: RollbackOutcome | undefined;
+    readonly values: ValueChoice | undefined;
+  };
 }
 
 const NO_PLAN = "the leader cannot predict what happens to the tasks, because it runs Docker's Swarm mode";
@@ -57,7 +64,8 @@ export async function prepareServiceAction(context: ActionContext, action: Servi
   return {
     // The version also changes with an image that was rebuilt under its tag.
     basis: basisOf(action, service.specVersion, service.spec, edit.spec),
-    plan: () => plan(context, service, edit),
+    plan: async () =>
+      withValueChoice(await plan(context, service, edit), edit.rollback?.outcome, edit.rollback?.values),
     apply: () => apply(connection, service, edit),
   };
 }
@@ -98,32 +106,27 @@ async function editOf({ connection, images }: ActionContext, service: Specified,
       };
     }
     case "roll-back":
-      return action.revision === undefined
-        ? toPrevious(connection, service)
-        : toRevision(connection, service, action.revision);
+      return rollbackEdit(connection, service, action);
   }
 }
 
-async function toPrevious(connection: Connection, service: Service): Promise<Edit> {
+async function rollbackEdit(
+  connection: Connection,
+  service: Service,
+  { revision, values }: Extract<Action, { readonly kind: "roll-back" }>,
+): Promise<Edit> {
   const name = serviceName(service);
-  if (!service.previousSpec) throw new ClientError(`service ${name} does not have a previous spec`);
+  if (revision === undefined && !service.previousSpec)
+    throw new ClientError(`service ${name} does not have a previous spec`);
   const revisions = await listRevisions(connection, service.id);
+  const target = revision === undefined ? undefined : findRevision(service, revisions, revision);
+  const { spec, outcome } = await planServiceRollback(connection, service, target, choicesOf(values));
+  const undone = target ? revisions.filter(({ number }) => number > target.number) : revisions.slice(-1);
   return {
-    title: `Roll back ${name}`,
-    command: `tsctl service rollback ${name}`,
-    spec: service.previousSpec,
-    rollback: { revision: undefined, undone: revisions.slice(-1) },
-  };
-}
-
-async function toRevision(connection: Connection, service: Service, revision: number): Promise<Edit> {
-  const name = serviceName(service);
-  const revisions = await listRevisions(connection, service.id);
-  return {
-    title: `Roll back ${name} to revision ${revision}`,
-    command: `tsctl service rollback --to ${revision} ${name}`,
-    spec: findRevision(service, revisions, revision).spec!,
-    rollback: { revision, undone: revisions.filter(({ number }) => number > revision) },
+    title: `Roll back ${name}${target ? ` to revision ${revision}` : ""}`,
+    command: `tsctl service rollback ${target ? `--to ${revision} ` : ""}${name}`,
+    spec: spec!,
+    rollback: { revision, undone, outcome, values },
   };
 }
 
@@ -161,7 +164,7 @@ async function plan(
     title,
     command,
     changes: [...rebuilt, ...written.map(shownChange)],
-    effects: [...effects, ...stackEffects(service, edit)],
+    effects: [...effects, ...(rollback?.outcome?.kept ?? []), ...stackEffects(service, edit)],
     warnings: [...warnings, ...imageWarnings(report, edit), ...ofVolumes, ...ofRoutes, ...ofSpec],
   };
 }
@@ -206,8 +209,9 @@ function rebuiltImages(report: ImageReport | undefined, undone: readonly Revisio
 async function apply(connection: Connection, service: Specified, edit: Edit): Promise<readonly string[]> {
   const { spec, resolve = ResolveImages.WHEN_NEW, isRestart, rollback } = edit;
   if (rollback) {
-    const { revision } = rollback;
-    await (revision === undefined ? rollBackService(connection, service) : rollBackTo(connection, service, revision));
+    const { revision, values } = rollback;
+    if (revision === undefined) await rollBackService(connection, service, false, choicesOf(values));
+    else await rollBackTo(connection, service, revision, undefined, choicesOf(values));
     return [];
   }
   const change = (current: ServiceSpec) => {

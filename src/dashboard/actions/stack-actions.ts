@@ -1,4 +1,5 @@
 /** Rolls a stack back, as `tsctl stack rollback` does. The leader carries that out, and the stack's page shows it. */
+
 import {
   type DeploymentPlan,
   DeploymentsService,
@@ -11,6 +12,7 @@ import { tsctl } from "../../diagnosis/wording.js";
 import { STACK_IMAGE_LABEL } from "../../model/labels/stack-labels.js";
 import { blockerText, changesServices, isOver } from "../../model/stacks/deployments.js";
 import { pathOfArchive } from "../../model/stacks/project-files.js";
+import { unansweredText } from "../../model/updates/rollback-choices.js";
 import type { Connection } from "../../operations/connection.js";
 import { ClientError, unlessFailed } from "../../operations/failure.js";
 import {
@@ -25,6 +27,7 @@ import { submitDeployment } from "../../rollout/submit.js";
 import type { Action, ActionPlan } from "../protocol.js";
 import { type ActionContext, basisOf, OutdatedPlanError, type PreparedAction } from "./prepared-action.js";
 import { shownChange } from "./service-actions.js";
+import { choicesOf, withValueChoice } from "./value-choice.js";
 
 /** The default of tsctl's --verify. */
 const VERIFY_MS = 1000;
@@ -37,8 +40,8 @@ export async function prepareStackAction(
   { connection }: ActionContext,
   action: Extract<Action, { readonly stack: string }>,
 ): Promise<PreparedAction> {
-  const { stack } = action;
-  const plan = await readRollbackPlan(connection, stack, action.release ?? 0);
+  const { stack, values } = action;
+  const plan = await readRollbackPlan(connection, stack, action.release ?? 0, undefined, choicesOf(values));
   const { number } = plan.release;
   const deployment = deploymentOfRollback(plan, "", { verifyMs: VERIFY_MS });
   const warnings = [...new Set([...rollbackWarnings(plan.steps), ...(await checkRollback(connection, plan))])];
@@ -50,15 +53,27 @@ export async function prepareStackAction(
       warnings,
       plan.steps.map(({ live, ...step }) => [step, live?.id, live?.specVersion, live?.spec]),
     ),
-    plan: async () => ({
-      title: `Roll back ${stack} to release ${number}`,
-      command,
-      changes: changesOf(plan),
-      foldsChanges: true,
-      effects: [...summaryOf(plan), ...(changesServices(deployment) ? dataLines(plan) : ["no service changes"])],
-      warnings: [...warnings, ...(await budgetWarnings(connection, plan)), ...(await stackWarnings(connection, plan))],
-    }),
-    apply: () => begin(connection, deployment, command),
+    plan: async () =>
+      withValueChoice(
+        {
+          title: `Roll back ${stack} to release ${number}`,
+          command,
+          changes: changesOf(plan),
+          foldsChanges: true,
+          effects: [...summaryOf(plan), ...(changesServices(deployment) ? dataLines(plan) : ["no service changes"])],
+          warnings: [
+            ...warnings,
+            ...(await budgetWarnings(connection, plan)),
+            ...(await stackWarnings(connection, plan)),
+          ],
+        },
+        plan.outcome,
+        values,
+      ),
+    async apply() {
+      if (!values && plan.outcome?.replaced.length) throw new ClientError(unansweredText(plan.outcome.replaced));
+      return begin(connection, deployment, command);
+    },
   };
 }
 

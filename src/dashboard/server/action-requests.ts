@@ -6,7 +6,7 @@ import { type ActionContext, OutdatedPlanError, type PreparedAction } from "../a
 import { prepareRestore } from "../actions/restore-action.js";
 import { prepareServiceAction } from "../actions/service-actions.js";
 import { prepareStackAction } from "../actions/stack-actions.js";
-import type { Action, ActionPlan, ApplyResponse, Session } from "../protocol.js";
+import type { Action, ActionPlan, ApplyResponse, Session, ValueChoice } from "../protocol.js";
 import { HttpError } from "./http-error.js";
 import { type JsonObject, objectOf, textOf } from "./json-body.js";
 
@@ -84,10 +84,15 @@ function readAction(body: JsonObject): Action {
       return { kind, serviceId: textOf(body, "serviceId"), image: textOf(body, "image").trim() };
     case "roll-back": {
       const revision = body.revision === undefined ? {} : { revision: wholeOf(body, "revision") };
-      return { kind, serviceId: textOf(body, "serviceId"), ...revision };
+      return { kind, serviceId: textOf(body, "serviceId"), ...revision, ...valuesOf(body) };
     }
     case "roll-back-stack":
-      return { kind, stack: textOf(body, "stack"), release: body.release === undefined ? 0 : wholeOf(body, "release") };
+      return {
+        kind,
+        stack: textOf(body, "stack"),
+        release: body.release === undefined ? 0 : wholeOf(body, "release"),
+        ...valuesOf(body),
+      };
     case "restart":
       return { kind, serviceId: textOf(body, "serviceId") };
     case "drain":
@@ -107,6 +112,14 @@ function readAction(body: JsonObject): Action {
         "kind must be scale, update-image, roll-back, roll-back-stack, restart, drain, activate, run-job, back-up or restore",
       );
   }
+}
+
+/** @throws HttpError */
+function valuesOf(body: JsonObject): { readonly values?: ValueChoice } {
+  const values = optionalTextOf(body, "values");
+  if (values === "") return {};
+  if (values === "keep" || values === "restore") return { values };
+  throw new HttpError(400, "values must be keep or restore");
 }
 
 function optionalTextOf(body: JsonObject, field: string): string {

@@ -3,6 +3,7 @@
 import type { Network, Secret, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ClusterSpec, ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { Version } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { RollbackChoices } from "../../api/generated/tswarm/v1/history.js";
 import type { CheckChangesRequest } from "../../api/generated/tswarm/v1/planner.js";
 import type { ImageReport, ServiceWrite as WriteRequest } from "../../api/generated/tswarm/v1/service_images.js";
 import type { Clock } from "../../async/clock.js";
@@ -48,7 +49,10 @@ export interface WriteContext {
 
 export interface ServiceWrite
   extends Partial<
-    Pick<WriteRequest, "resolve" | "restoredSpecVersion" | "takesOverRoutes" | "writer" | "whenHeld" | "isRestart">
+    Pick<
+      WriteRequest,
+      "resolve" | "restoredSpecVersion" | "takesOverRoutes" | "writer" | "whenHeld" | "isRestart" | "isFromFile"
+    >
   > {
   readonly context: WriteContext;
   readonly path: WritePath;
@@ -67,6 +71,10 @@ export interface ServiceWrite
   readonly report?: ImageReport | undefined;
   /** Set for a rollback: whether it may start on an empty volume in place of a removed one. */
   readonly emptyVolumes?: "allowed" | "refused";
+  /** What the author of a rollback has chosen. */
+  readonly choices?: RollbackChoices | undefined;
+  /** Set for the rollback of a stack: the ports that have admitted only private addresses in one of its services. */
+  readonly privateKeys?: readonly string[] | undefined;
   /** The volumes with files that the service's added replicas stay with. */
   readonly followedVolumes?: readonly string[];
 }

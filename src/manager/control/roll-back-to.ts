@@ -28,12 +28,13 @@ export interface KeptRevision {
   readonly specVersion?: Version | undefined;
   /** Whether the number is that of a release, to which the other services of the stack return too. */
   readonly isRelease?: boolean;
+  readonly privateKeys?: readonly string[];
 }
 
 /** @throws StatusError, FAILED_PRECONDITION when the revision needs an object that is gone */
 export async function rollBackToSpec(
   context: ControlContext,
-  { serviceId, serviceVersion, allowsEmptyVolumes }: Omit<RollBackRequest, "revision">,
+  { serviceId, serviceVersion, allowsEmptyVolumes, choices }: Omit<RollBackRequest, "revision">,
   revision: KeptRevision,
 ): Promise<void> {
   const write = context.store.view((read): ServiceWrite => {
@@ -48,6 +49,8 @@ export async function rollBackToSpec(
       revisionVersion: revision.specVersion,
       takesOverRoutes: revision.isRelease === true,
       ...asRollback(allowsEmptyVolumes),
+      choices,
+      privateKeys: revision.privateKeys,
       spec,
       stored,
     };

@@ -14,20 +14,26 @@ import {
 import { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec, TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { Version } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { RollbackChoices } from "../../api/generated/tswarm/v1/history.js";
 import type { ServiceWriteResponse } from "../../api/generated/tswarm/v1/service_images.js";
 import { asWritten } from "../../model/images/service-images.js";
 import { DEFAULT_STOP_GRACE, DEFAULT_UPDATE } from "../../model/policy-defaults.js";
 import { restartPolicyOf } from "../../model/schedules/labels.js";
 import { EMPTY_VOLUMES_MARK } from "../../model/stacks/releases.js";
 import { previousVersion } from "../../model/updates/last-converged.js";
+import type { ManualRollback } from "../../model/updates/manual-rollback.js";
+import { markedChoices } from "../../model/updates/rollback-choices.js";
+import { withRestrictionsByHand } from "../../model/updates/set-by-hand.js";
 import { containerOf, runtimeName } from "../../model/workload.js";
 import { failedPrecondition, StatusError, unimplemented } from "../../rpc/status-error.js";
 import { newObjectId } from "../../store/object-id.js";
+import type { StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
 import { endpointWithoutChoice } from "../allocator/wanted-endpoint.js";
 import { serviceName } from "../calls/names.js";
 import { givenSpec } from "../calls/refusals.js";
 import { isJob } from "../orchestrator/new-task.js";
+import { basisOf, rollbackByHand } from "../task-rules/kept-restrictions.js";
 import { redactService, withCredentialsOf } from "../task-rules/registry-credentials.js";
 import { missingObjects } from "../task-rules/task-references.js";
 import { writeService } from "./admission.js";
@@ -41,7 +47,14 @@ import { restores } from "./write-meaning.js";
 
 type WriteOptions = Pick<
   ServiceWrite,
-  "resolve" | "restoredSpecVersion" | "takesOverRoutes" | "writer" | "whenHeld" | "isRestart" | "emptyVolumes"
+  | "resolve"
+  | "restoredSpecVersion"
+  | "takesOverRoutes"
+  | "writer"
+  | "whenHeld"
+  | "isRestart"
+  | "emptyVolumes"
+  | "privateKeys"
 >;
 
 export function serviceMethods(context: ControlContext): Methods {
@@ -88,15 +101,15 @@ export async function updateService(
   const stored = context.store.view((read) => findService(read, serviceId));
   const name = serviceName(stored);
   const isRollback = request.rollback === Rollback.PREVIOUS;
-  if (isRollback && !stored.previousSpec) throw failedPrecondition(`service ${name} does not have a previous spec`);
+  const choices = isRollback ? markedChoices(request.spec?.annotations?.labels) : undefined;
   const isRepeated = isRollback && context.store.view((read) => isLeavingFailure(read, stored));
   // A rollback gets the newest credentials that are known for the registry of its image.
   const asked = isRollback
     ? [stored.spec, request.spec].reduce<ServiceSpec>(
         withCredentialsOf,
-        isRepeated ? stored.spec! : stored.previousSpec!,
+        context.store.view((read) => plainRollback(read, stored, choices).spec),
       )
-    : writtenSpec(request);
+    : withRestrictionsByHand(options.restoredSpecVersion ? undefined : stored.spec, writtenSpec(request));
   if (asked.annotations?.name !== name) throw unimplemented("renaming services is not supported");
   if (asked.mode?.$case !== stored.spec?.mode?.$case) throw unimplemented("service mode change is not allowed");
   const hasCredentials = containerOf(asked.task)?.pullOptions !== undefined;
@@ -105,7 +118,7 @@ export async function updateService(
   const restoredSpec = specVersion && earlierSpec(context, stored, specVersion);
   const consent = isRollback && asRollback(request.spec?.annotations?.labels[EMPTY_VOLUMES_MARK] === "true");
   const written = writeService(
-    { ...options, ...consent, context, path, serviceId, serviceVersion, spec: asked, stored, restoredSpec },
+    { ...options, ...consent, context, path, serviceId, serviceVersion, spec: asked, stored, restoredSpec, choices },
     ({ stored: before, spec }, nowMs) => {
       if (isRollback) return (isRepeated ? rolledBackAgain : rolledBack)(before!, spec, nowMs);
       // The client's word is not enough, because a rollback skips the pre-start steps.
@@ -121,6 +134,17 @@ export async function updateService(
       "update the service instead";
     throw new StatusError(error.code, text);
   });
+}
+
+/** Returns what a rollback to the previous specification restores. @throws StatusError (FAILED_PRECONDITION) */
+export function plainRollback(
+  read: StoreReader,
+  stored: Service,
+  choices: RollbackChoices | undefined,
+): ManualRollback {
+  if (!stored.previousSpec) throw failedPrecondition(`service ${serviceName(stored)} does not have a previous spec`);
+  if (isLeavingFailure(read, stored)) return { spec: stored.spec!, notes: [] };
+  return rollbackByHand(read, basisOf(stored), stored.previousSpec, choices);
 }
 
 /** Finds the specification that a service has had under a version. */

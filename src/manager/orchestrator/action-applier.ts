@@ -9,8 +9,6 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Clock } from "../../async/clock.js";
 import { GIVEN_UP_LABEL, PRE_STOP_FOR_LABEL } from "../../model/labels/task-label.js";
-import { predefinedNetwork } from "../../model/network/node-local-networks.js";
-import { serviceNetworks } from "../../model/service-spec.js";
 import { markOutdatedFiles } from "../../model/stacks/project-files.js";
 import { hasRunToEnd } from "../../model/stacks/runs-once.js";
 import { isStoppedByUser } from "../../model/stacks/user-stop.js";
@@ -24,12 +22,13 @@ import {
   NO_PASSING_TASK,
 } from "../../model/updates/awaited-checks.js";
 import { hasRunWell, withRanWell } from "../../model/updates/ran-well.js";
-import { type SafeRollback, safeRollback } from "../../model/updates/safe-rollback.js";
+import type { SafeRollback } from "../../model/updates/safe-rollback.js";
 import { newObjectId, type RandomBytes } from "../../store/object-id.js";
 import { type StoreReader, taskSlotKey } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
 import { serviceName } from "../calls/names.js";
 import { obeysBudget, orchestrationOf, whyBudgetWaits } from "../task-rules/budget.js";
+import { restrictedRollback } from "../task-rules/kept-restrictions.js";
 import { containerHolder, isGivenUp, isProjectReplica } from "../task-rules/own-container.js";
 import { addedPorts, findPortConflict, lacksIngressNetwork } from "../task-rules/port-needs.js";
 import { withCredentialsOf } from "../task-rules/registry-credentials.js";
@@ -202,10 +201,7 @@ function planRollback(read: StoreReader, service: Service, previous: ServiceSpec
   const volume = features.removedVolume(read, service);
   const obstacle = volume ? `volume ${volume} was removed` : rollbackObstacle(read, service, previous);
   if (obstacle) return { spec: undefined, notes: { obstacle: { kind: "cannot-run", text: obstacle } } };
-  const isOnNodeNetwork = serviceNetworks(previous).some(({ target }) =>
-    predefinedNetwork(read.get("network", target)),
-  );
-  return safeRollback(service.spec, previous, isOnNodeNetwork, (id) => read.get("network", id)?.spec);
+  return restrictedRollback(read, service.spec, previous);
 }
 
 function rollBack(tx: Transaction, serviceId: string, updateStatus: UpdateStatus, features: TaskHooks): void {

@@ -30,7 +30,7 @@ import { asWritten, recordsOf, recordText } from "../images/service-images.js";
 import { type PortRange, portRanges, publishedText, targetText } from "../ports/port-ranges.js";
 import { changeWithoutCommand } from "../secrets/hidden-arguments.js";
 import { serviceNetworks } from "../service-spec.js";
-import { DEFAULTS_LABEL, OVERRIDES_LABEL } from "../stacks/compose-meaning.js";
+import { BY_HAND_LABEL, DEFAULTS_LABEL, OVERRIDES_LABEL } from "../stacks/compose-meaning.js";
 import { NANO } from "../text/amount.js";
 import { formatBytes, formatEnum } from "../text/format.js";
 import { containerOf, readWorkload, type WorkloadSettings } from "../workload.js";
@@ -82,7 +82,12 @@ function fieldsOf(stored: ServiceSpec, networkName: (id: string) => string): Fie
   }
   fields.set("publish", spec.endpoint && portRanges(spec.endpoint.ports).map(portText).join(" "));
   if (spec.endpoint?.mode) fields.set("endpoint-mode", formatEnum(ResolutionMode, spec.endpoint.mode));
-  const { [OVERRIDES_LABEL]: _overrides, [DEFAULTS_LABEL]: _defaults, ...labels } = spec.annotations?.labels ?? {};
+  const {
+    [OVERRIDES_LABEL]: _overrides,
+    [DEFAULTS_LABEL]: _defaults,
+    [BY_HAND_LABEL]: _byHand,
+    ...labels
+  } = spec.annotations?.labels ?? {};
   fields.setLabels("label", labels);
   if (spec.task) addTask(fields, spec.task);
   addUpdate(fields, "update", spec.update);

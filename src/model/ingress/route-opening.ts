@@ -1,4 +1,5 @@
 /** Finds the requests from which a change of a service's labels takes an access rule, and the labels that prevent that. The module is pure. */
+import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { entryTexts } from "../text/split-words.js";
 import { HTTP_LABEL_PREFIX, type HttpRoute, httpRoutingOf, policiesOf, routeLabel } from "./http-routes.js";
@@ -14,7 +15,7 @@ interface Site {
 /** The routes of a service by host. */
 type Routes = ReadonlyMap<string, readonly Site[]>;
 
-const RULE_KEYS = ["deny", "listen", "trusted-proxies-only", "allow", "basic-auth", "forward-auth"];
+export const RULE_KEYS = ["deny", "listen", "trusted-proxies-only", "allow", "basic-auth", "forward-auth"];
 
 /**
  * Returns a host and path that both sets of labels route, and that loses a kind of access rule or a policy. A rule that only gets another value does not
@@ -72,15 +73,21 @@ export function withAccessRulesOf(strict: Labels, base: Labels): Labels | undefi
   return httpRoutingOf(labels) && openedRoute(strict, labels) === undefined ? labels : undefined;
 }
 
-/** Returns `base` with each list of clients from which `strict` has taken an address. */
-export function withClientListsOf(strict: Labels, base: Labels): Labels {
+/** Returns `base` with each list of clients, or of the nodes' addresses, from which `strict` has taken an address. */
+export function withClientListsOf(strict: Labels, base: Labels, key: "allow" | "listen" = "allow"): Labels {
   const lists = (httpRoutingOf(base)?.routes ?? []).flatMap(({ name }) => {
-    const label = routeLabel(name, "allow");
+    const label = routeLabel(name, key);
     if (strictness(base[label]) < 2 || strictness(strict[label]) < 2) return [];
     const kept = entryTexts(strict[label]!);
     return entryTexts(base[label]!).every((entry) => kept.includes(entry)) ? [] : [[label, strict[label]!]];
   });
   return lists.length > 0 ? { ...base, ...Object.fromEntries(lists) } : base;
+}
+
+/** Whether a service has a route for any of the hosts and paths of another route. */
+export function servesPartOf({ annotations }: Pick<ServiceSpec, "annotations">, { hosts, paths }: HttpRoute): boolean {
+  const routes = routesOf(annotations?.labels ?? {});
+  return hosts.some((host) => paths.flatMap(sampleRequests).some((path) => routeOf(routes, host, path)));
 }
 
 function isPlainMain(route: HttpRoute | undefined): boolean {

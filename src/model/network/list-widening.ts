@@ -86,8 +86,9 @@ function losesList(before: PublishingSpec, after: PublishingSpec): boolean {
 }
 
 /** Returns a list of clients without the entries for ports that another version lacks. */
-function clientsFor(spec: PublishingSpec, other: PublishingSpec): string | undefined {
-  const list = allowListOf(ALLOW_FROM_LABEL, spec.annotations?.labels)!;
+export function clientsFor(spec: PublishingSpec, other: PublishingSpec): string | undefined {
+  const list = allowListOf(ALLOW_FROM_LABEL, spec.annotations?.labels);
+  if (!list) return undefined;
   const unused = unpublishedScopes({ annotations: spec.annotations, endpoint: other.endpoint });
   if (unused.length === 0) return spec.annotations!.labels[ALLOW_FROM_LABEL];
   const names = new Set(unused.map(scopeText));

@@ -7,6 +7,8 @@ import { stackOf } from "../labels/stack-labels.js";
 export const MEANING_LABEL = "tswarm.stack.meaning";
 /** The names of the variables that had a value when `tsctl up` last changed a service. It is no change by itself. */
 export const VARIABLES_LABEL = "tswarm.stack.variables";
+/** The names of the labels that restrict access, and that no file has set: see src/model/updates/set-by-hand.ts. */
+export const BY_HAND_LABEL = "tswarm.stack.set-by-hand";
 /** Services of 0.6.0 and 0.7.0 may have it. It has no effect, and goes with their next update without being a change. */
 export const OVERRIDES_LABEL = "tswarm.stack.overrides";
 /**

@@ -15,6 +15,7 @@ import { serviceNetworks } from "../service-spec.js";
 import { ownerName } from "../sidecars.js";
 import type { RollbackNotes } from "../status/update-report.js";
 import { lossText, lostProtections, type NetworkLookUp } from "./protections.js";
+import { withMarksOf } from "./set-by-hand.js";
 
 const MAX_NAMED_LABELS = 5;
 
@@ -64,7 +65,7 @@ export function safeRollback(
   if (kept.length === 0) return { spec: previous, notes: { lost } };
   const names = kept.sort().slice(0, MAX_NAMED_LABELS).join(", ") + (kept.length > MAX_NAMED_LABELS ? ", …" : "");
   return {
-    spec: { ...previous, annotations: { ...previous.annotations!, labels } },
+    spec: withMarksOf(failed, { ...previous, annotations: { ...previous.annotations!, labels } }),
     notes: { kept: `${kept.length > 1 ? "labels" : "label"} ${names}`, lost },
   };
 }

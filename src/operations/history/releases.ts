@@ -1,4 +1,5 @@
 /** Reads and describes the releases of a stack. */
+import type { RollbackChoices } from "../../api/generated/tswarm/v1/history.js";
 import {
   type ListReleasesResponse,
   type PlanRollbackResponse,
@@ -24,8 +25,11 @@ export function planRollback(
   stack: string,
   number: number,
   allowsEmptyVolumes?: boolean,
+  choices?: RollbackChoices,
 ): Promise<PlanRollbackResponse> {
-  return connection.call(ReleasesService.planRollback, { stack, number, allowsEmptyVolumes }).catch(explainNoReleases);
+  return connection
+    .call(ReleasesService.planRollback, { stack, number, allowsEmptyVolumes, choices })
+    .catch(explainNoReleases);
 }
 
 /** Returns whether the leader is Docker's, or does not show releases to this certificate. */

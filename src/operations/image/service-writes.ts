@@ -17,12 +17,16 @@ import {
 import { namedImages } from "../../model/images/service-images.js";
 import { serviceRouting } from "../../model/ingress/http-routes.js";
 import { lostProtections } from "../../model/updates/protections.js";
+import { hasPortRestriction } from "../../model/updates/set-by-hand.js";
 import { containerOf } from "../../model/workload.js";
 import { type Connection, hasStatus } from "../connection.js";
 import { Status } from "../rpc-status.js";
 
 export type ImageOptions = Partial<
-  Pick<ServiceWrite, "resolve" | "restoredSpecVersion" | "takesOverRoutes" | "writer" | "whenHeld" | "isRestart">
+  Pick<
+    ServiceWrite,
+    "resolve" | "restoredSpecVersion" | "takesOverRoutes" | "writer" | "whenHeld" | "isRestart" | "isFromFile"
+  >
 >;
 
 export interface Written {
@@ -86,9 +90,13 @@ export async function previewImages(
 
 /** Returns whether a write needs more than the Control API has. */
 function needsOptions(spec: ServiceSpec, options: ImageOptions): boolean {
-  const { takesOverRoutes, restoredSpecVersion, writer, whenHeld, isRestart } = options;
-  if (isRestart || restoredSpecVersion !== undefined || writer !== undefined || whenHeld !== undefined) return true;
-  return hasTags(spec) || (takesOverRoutes === true && serviceRouting(spec) !== undefined);
+  const { takesOverRoutes, restoredSpecVersion, writer, whenHeld, isRestart, isFromFile } = options;
+  if (isRestart || isFromFile || restoredSpecVersion !== undefined || writer !== undefined || whenHeld !== undefined)
+    return true;
+  // The leader must know that a deployment's restrictions were not set by hand.
+  return (
+    hasTags(spec) || (takesOverRoutes === true && (serviceRouting(spec) !== undefined || hasPortRestriction(spec)))
+  );
 }
 
 /**

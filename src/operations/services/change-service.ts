@@ -5,9 +5,11 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/control.js";
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import type { RollbackChoices } from "../../api/generated/tswarm/v1/history.js";
 import { ResolveImages } from "../../api/generated/tswarm/v1/service_images.js";
 import { hasComposeMeaning } from "../../model/stacks/compose-meaning.js";
 import { EMPTY_VOLUMES_MARK } from "../../model/stacks/releases.js";
+import { choiceMarks } from "../../model/updates/rollback-choices.js";
 import type { Connection } from "../connection.js";
 import { ClientError } from "../failure.js";
 import { asOwnClient, type ImageOptions, type Written, writeService } from "../image/service-writes.js";
@@ -46,15 +48,20 @@ export async function rollBackService(
   connection: Connection,
   service: Service,
   allowsEmptyVolumes = false,
+  choices: RollbackChoices = {},
 ): Promise<void> {
   const { spec } = service;
-  const labels = { ...spec?.annotations?.labels, [EMPTY_VOLUMES_MARK]: "true" };
+  const labels = {
+    ...spec?.annotations?.labels,
+    ...(allowsEmptyVolumes && { [EMPTY_VOLUMES_MARK]: "true" }),
+    ...choiceMarks(choices),
+  };
   await retryOnConflict(`service ${serviceName(service)}`, service, {
     write: ({ meta }) =>
       connection.call(ControlService.updateService, {
         serviceId: service.id,
         serviceVersion: meta?.version,
-        spec: allowsEmptyVolumes && spec ? { ...spec, annotations: { ...spec.annotations!, labels } } : spec,
+        spec: spec && { ...spec, annotations: { ...spec.annotations!, labels } },
         rollback: Rollback.PREVIOUS,
       }),
     // A running update writes its status. After any other change, this is no longer the rollback that was meant.

@@ -7,6 +7,7 @@ import { isPausedByStep } from "../../model/hooks/pre-start.js";
 import { canBeAttachable } from "../../model/network/attachable.js";
 import { hasSchedule } from "../../model/schedules/labels.js";
 import { isJob } from "../../model/service-spec.js";
+import { withRestrictionsByHand } from "../../model/updates/set-by-hand.js";
 import { containerOf } from "../../model/workload.js";
 import { ClientError } from "../../operations/failure.js";
 import type { ImageOptions } from "../../operations/image/service-writes.js";
@@ -95,9 +96,9 @@ export function planDeployment(stack: Stack, live: LiveObjects, specs: ReadonlyM
   const references = referencesOf(payloads, live);
   const services = inStartOrder(stack.services).map((service): ServicePlan => {
     const found = { ...service, spec: specs.get(service.name) ?? service.spec };
-    const wanted = { ...found, spec: asOneShot(found, stack.services) };
-    const name = wanted.spec.annotations?.name ?? "";
+    const name = found.spec.annotations?.name ?? "";
     const present = live.services.find((one) => nameOf(one) === name);
+    const wanted = { ...found, spec: withRestrictionsByHand(present?.spec, asOneShot(found, stack.services)) };
     if (!present?.spec) return { wanted, name, live: undefined, action: "create", changes: [] };
     const after = mergedSpec(present.spec, withIds(wanted.spec, references), naming, !wanted.hasReplicas);
     const changes = [...changesBetween(present.spec, after, naming), ...(wanted.isForced ? [FORCED] : [])];

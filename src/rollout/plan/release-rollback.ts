@@ -2,6 +2,7 @@
 
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { DeploymentPlan } from "../../api/generated/tswarm/v1/deployments.js";
+import type { RollbackChoices, RollbackOutcome } from "../../api/generated/tswarm/v1/history.js";
 import {
   ServiceRollback_Action as Action,
   type Release,
@@ -38,6 +39,8 @@ export interface RollbackPlan {
   /** What the leader says about the choice of the release. */
   readonly notes?: readonly string[];
   readonly allowsEmptyVolumes?: boolean | undefined;
+  readonly choices?: RollbackChoices | undefined;
+  readonly outcome?: RollbackOutcome | undefined;
   /** Whether there is nothing to do, because the newest release has been undone already. */
   readonly isUndone?: boolean | undefined;
 }
@@ -48,13 +51,29 @@ export async function readRollbackPlan(
   stack: string,
   number: number,
   allowsEmptyVolumes?: boolean,
+  choices?: RollbackChoices,
 ): Promise<RollbackPlan> {
   const objects = await readLiveObjects(connection, { name: stack, secrets: [] });
   const live = new Map(objects.services.map((service) => [nameOf(service), service]));
-  const { release, services, notes, isUndone } = await planRollback(connection, stack, number, allowsEmptyVolumes);
+  const { release, services, notes, isUndone, outcome } = await planRollback(
+    connection,
+    stack,
+    number,
+    allowsEmptyVolumes,
+    choices,
+  );
   const plan = { release: release!, objects, steps: services.map((step) => ({ ...step, live: live.get(step.name) })) };
   const leaving = removalsOf(plan.steps).map(({ name }) => live.get(name)!);
-  return { ...plan, notes, isUndone, allowsEmptyVolumes, handovers: planHandovers(servicePlans(plan), leaving) };
+  const handovers = planHandovers(servicePlans(plan), leaving);
+  return {
+    ...plan,
+    notes: [...notes, ...(outcome?.kept ?? [])],
+    isUndone,
+    outcome,
+    allowsEmptyVolumes,
+    choices,
+    handovers,
+  };
 }
 
 export function isWritten({ action }: RollbackStep): boolean {
@@ -124,7 +143,7 @@ export function deploymentOfRollback(
 
 /** The new release has the commit and the order of the one that it restores. */
 function originOf(
-  { release, steps, handovers = [], allowsEmptyVolumes }: RollbackPlan,
+  { release, steps, handovers = [], allowsEmptyVolumes, choices }: RollbackPlan,
   message: string,
 ): ReleaseOrigin {
   const scaled = steps
@@ -137,6 +156,8 @@ function originOf(
     restores: release.number,
     scaled,
     allowsEmptyVolumes,
+    choices,
+    untracked: undefined,
   });
 }
 

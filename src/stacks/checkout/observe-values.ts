@@ -1,4 +1,5 @@
 /** Asks the leader which of a checkout's secrets and variables somebody else has replaced. */
+import type { UntrackedValues } from "../../api/generated/tswarm/v1/releases.js";
 import {
   type CompareValuesResponse,
   ProjectValue_Kind as Kind,
@@ -7,8 +8,10 @@ import {
   type ValuesOfCheckout,
 } from "../../api/generated/tswarm/v1/replaced_values.js";
 import { OWN_LEVEL } from "../../model/nodes/levels.js";
+import { valuesOf } from "../../model/updates/rollback-values.js";
 import { type Connection, hasStatus } from "../../operations/connection.js";
 import { Status } from "../../operations/rpc-status.js";
+import type { StackPlan } from "../../rollout/plan/plan.js";
 import { shortDigest } from "../../rollout/plan/service-values.js";
 import type { Stack } from "../../rollout/stack.js";
 import { withValue } from "../deploy/variable-uses.js";
@@ -27,7 +30,11 @@ export interface ObservedValues {
   readonly isUnchecked: boolean;
   /** What the leader is to know before the deployment begins; undefined for nothing. */
   readonly announcement: ValuesOfCheckout | undefined;
+  readonly sources?: ValueSources;
 }
+
+/** They are stored in the release, whose size is limited. */
+const MAX_UNTRACKED = 1000;
 
 export const NO_VALUES: ObservedValues = {
   outdated: [],
@@ -66,7 +73,26 @@ export async function observeValues(
   const idle = hasAll ? [] : answer.changedVariables.filter((name) => !changedVariables.includes(name));
   const announced = values.filter(({ kind, name }) => kind !== Kind.VARIABLE || !idle.includes(name));
   const announcement = announced.length > 0 ? { ...question, values: announced } : undefined;
-  return { outdated, changedVariables, isUnchecked: false, announcement };
+  return { outdated, changedVariables, isUnchecked: false, announcement, sources };
+}
+
+/** Names the values from outside of the repository that a plan replaces, so that a rollback asks before it undoes that. */
+export function untrackedValues(
+  { sources, changedVariables }: ObservedValues,
+  { services }: StackPlan,
+): UntrackedValues | undefined {
+  // After `down`, a new service replaces the values that it had before.
+  const written = services
+    .filter(({ action }) => action !== "keep")
+    .toSorted((a, b) => Number(!a.live) - Number(!b.live));
+  const fields = written.flatMap(({ name, live, wanted }) => {
+    const had = valuesOf(live?.spec);
+    return [...valuesOf(wanted.spec)]
+      .filter(([field, { kind, content }]) => kind !== "secret" && had.get(field)?.content !== content)
+      .filter(([field]) => sources?.isFromOutside(name, field, live ? undefined : [...changedVariables]))
+      .map(([field]) => `${field} of ${name}`);
+  });
+  return fields.length > 0 ? { fields: fields.slice(0, MAX_UNTRACKED) } : undefined;
 }
 
 /** Lists the replaced values in a file of variables, which any clone would deploy if they were stored. */

@@ -1,9 +1,11 @@
 /** Finds out which of a project's values come from files that git does not track. */
+
 import { posix } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { ProjectValue_Kind as Kind, type ProjectValue } from "../../api/generated/tswarm/v1/replaced_values.js";
 import { attempt } from "../../async/attempt.js";
 import { getOrAdd } from "../../async/get-or-add.js";
+import { valuesOf } from "../../model/updates/rollback-values.js";
 import { nameOf } from "../../rollout/plan/live-stack.js";
 import { isSameValue, shortDigest, valuesOfService } from "../../rollout/plan/service-values.js";
 import type { Stack } from "../../rollout/stack.js";
@@ -45,6 +47,8 @@ export class ValueSources {
   readonly #files: StackFiles;
   readonly #trials = new Map<string, readonly ProjectValue[] | undefined>();
   readonly #ofImages = new Map<string, boolean>();
+  readonly #triedStacks = new Map<string, Stack | undefined>();
+  readonly #namesInFiles = new Map<string, Pick<ReadonlySet<string>, "has"> | undefined>();
   #paths: ReadonlyMap<string, string> | undefined;
   #values: readonly ProjectValue[] | undefined;
 
@@ -73,6 +77,39 @@ export class ValueSources {
     );
   }
 
+  /**
+   * Whether a value comes from outside of the repository: from an untracked file, the shell or the cluster's variables.
+   * What an image or a build uses does not count.
+   * @param field as {@link valuesOf} names it
+   * @param variables the only ones to try
+   */
+  isFromOutside(service: string, field: string, variables = this.variables.map(({ name }) => name)): boolean {
+    const valueIn = (stack: Stack) => valuesOf(stack.services.find((one) => nameOf(one) === service)?.spec).get(field);
+    const value = valueIn(this.#loaded);
+    if (!value) return false;
+    const entry = { kind: Kind.ENVIRONMENT, name: value.name, service, digest: "" };
+    if (value.kind === "variable" && this.#envFile(entry)) return true;
+    this.#paths ??= this.#readPaths();
+    return variables.some((name) => {
+      const path = this.#paths!.get(name);
+      const text = this.#files.variables.get(name) ?? "";
+      // A trial reads all files again.
+      const mayBeUsed = [text, JSON.stringify(text).slice(1, -1)].some((one) => value.content.includes(one));
+      if (!mayBeUsed || (path !== undefined && !this.#isUntracked(path))) return false;
+      const tried = this.#loadWithOther(name);
+      return tried !== undefined && valueIn(tried)?.content !== value.content && !this.#isOfImages(name);
+    });
+  }
+
+  #loadWithOther(variable: string): Stack | undefined {
+    const load = (text: string) => attempt(() => loadWith(this.#request, [variable], text), StackFileError);
+    return getOrAdd(
+      this.#triedStacks,
+      variable,
+      () => load(RARE_VALUE) ?? load(`/${RARE_VALUE}`) ?? load(`${RARE_VALUE}s`),
+    );
+  }
+
   #entries(section: string): readonly (readonly [string, Field])[] {
     return (this.#files.root.get(section)?.entries() ?? []).filter(([, field]) => field.isMapping);
   }
@@ -98,10 +135,14 @@ export class ValueSources {
       return undefined;
     const { reader } = this.#files;
     const pathOf = (file: Field): Field => (file.isMapping ? file.get("path")! : file);
+    const namesIn = (file: Field) =>
+      getOrAdd(this.#namesInFiles, namedPath(pathOf(file).text(), pathOf(file)), () =>
+        attempt(() => readVariableFile(file, reader, this.#notes), StackFileError),
+      );
     const defines = (file: Field): boolean =>
       reader.readNamedOptional(pathOf(file)) !== undefined &&
       // Without the service's other variables, the file may be unreadable.
-      (attempt(() => readVariableFile(file, reader, this.#notes).has(name), StackFileError) ?? true);
+      (namesIn(file)?.has(name) ?? true);
     const file = service.get("env_file")?.list("orOne").findLast(defines);
     const path = file && pathOf(file);
     const source = path && ({ kind: "variable", name, path: namedPath(path.text(), path) } as const);
@@ -134,8 +175,7 @@ export class ValueSources {
   /** A value depends on a variable if it differs when the files are read with another value for that. */
   #dependsOn(value: ProjectValue, variable: string): boolean {
     const tried = getOrAdd(this.#trials, variable, () => {
-      const load = (text: string) => attempt(() => loadWith(this.#request, [variable], text), StackFileError);
-      const stack = load(RARE_VALUE) ?? load(`/${RARE_VALUE}`) ?? load(`${RARE_VALUE}s`);
+      const stack = this.#loadWithOther(variable);
       return stack && valuesOfStack(stack);
     });
     this.#values ??= valuesOfStack(this.#loaded);

@@ -21,7 +21,7 @@ test.serial("only the plan that was shown is applied, in the name of its author"
   t.is(plan.command, "tsctl stack rollback --to 1 shop");
   t.like(plan.changes, [{ field: "shop_web: image", before: "web:2", after: "web:1" }]);
   t.regex(plan.effects.join(), /remove service shop_extra/);
-  t.regex(plan.warnings.join(), /opens the port 8080/);
+  t.regex(plan.effects.join(), /shop_web stays closed where it was closed since: port 8080/);
 
   const overtaken = await prepareStackAction({ connection } as ActionContext, action);
   await run("service update -d --env-add A=1 shop_web");

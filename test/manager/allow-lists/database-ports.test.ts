@@ -1,9 +1,7 @@
 /** Tests when a real manager begins the default for a database's ports, and whom its nodes are then to admit. */
+
 import test from "ava";
-import {
-  ControlService,
-  UpdateServiceRequest_Rollback as Rollback,
-} from "../../../src/api/generated/docker/swarmkit/v1/control.js";
+import { ControlService } from "../../../src/api/generated/docker/swarmkit/v1/control.js";
 import { ConfigSpec, type ServiceSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { DatabasePortsService } from "../../../src/api/generated/tswarm/v1/database_ports.js";
@@ -17,6 +15,7 @@ import { listWarnings } from "../../../src/model/network/listed-ports.js";
 import { TAKEOVER_LABEL } from "../../../src/model/stacks/takeover-record.js";
 import { snapshotOf } from "../../../src/operations/snapshot/cluster-snapshot.js";
 import { AGENT_LABELS } from "../../agent-labels.js";
+import { OPENING_ROLLBACK } from "../opening-rollback.js";
 import { TestCluster } from "../test-cluster.js";
 import { database, FROM, report, WITHOUT_NFTABLES } from "./bed.js";
 
@@ -89,8 +88,8 @@ test("the default follows the nodes' addresses, outlasts changes, and goes with 
   await untilAdmitted(cluster, "203.0.113.5", { 5432: true });
   await cluster.updateService(id, () => server({ [FROM]: STRANGER }, [5432]));
   await untilAdmitted(cluster, STRANGER, { 5432: true });
-  const { meta, spec } = (await objectsOf(cluster)).services[0]!;
-  const request = { serviceId: id, serviceVersion: meta!.version, spec, rollback: Rollback.PREVIOUS };
+  const { meta } = (await objectsOf(cluster)).services[0]!;
+  const request = { serviceId: id, serviceVersion: meta!.version, ...OPENING_ROLLBACK };
   await cluster.call(ControlService.updateService, request);
   await untilAdmitted(cluster, STRANGER, { 5432: false });
 

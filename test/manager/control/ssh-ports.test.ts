@@ -1,9 +1,7 @@
 import test from "ava";
-import {
-  ControlService,
-  UpdateServiceRequest_Rollback as Rollback,
-} from "../../../src/api/generated/docker/swarmkit/v1/control.js";
+import { ControlService } from "../../../src/api/generated/docker/swarmkit/v1/control.js";
 import { SSH_PORTS_LABEL } from "../../../src/model/labels/node-labels.js";
+import { OPENING_ROLLBACK } from "../opening-rollback.js";
 import { nodeId, processService, TestCluster } from "../test-cluster.js";
 
 const port = (publishedPort: number, more: object = {}) => ({ targetPort: 80, publishedPort, ...more });
@@ -70,8 +68,7 @@ test("a service returns to the SSH port that an earlier release gave it for any 
     return cluster.call(ControlService.updateService, {
       serviceId,
       serviceVersion,
-      spec: undefined,
-      rollback: Rollback.PREVIOUS,
+      ...OPENING_ROLLBACK,
     });
   };
   await t.throwsAsync(rollBack({}), { message: /port 22 is used by sshd/ });

@@ -1,7 +1,8 @@
 /** Tests which changes the leader refuses because they leave a way past a restriction, and that what is there from before passes. */
+
 import { status } from "@grpc/grpc-js";
 import test from "ava";
-import { ControlService, UpdateServiceRequest } from "../../../src/api/generated/docker/swarmkit/v1/control.js";
+import { ControlService } from "../../../src/api/generated/docker/swarmkit/v1/control.js";
 import { ConfigSpec, type ServiceSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { IngressService } from "../../../src/api/generated/tswarm/v1/ingress.js";
 import { CheckChangesRequest, PlannerService } from "../../../src/api/generated/tswarm/v1/planner.js";
@@ -13,6 +14,7 @@ import { MEANING_LABEL } from "../../../src/model/stacks/compose-meaning.js";
 import { TAKEOVER_LABEL, takeoverConfigName } from "../../../src/model/stacks/takeover-record.js";
 import { storeUnchecked } from "../allow-lists/bed.js";
 import { refusedAs } from "../control/refused-as.js";
+import { OPENING_ROLLBACK } from "../opening-rollback.js";
 import { nodeId, processService, TestCluster } from "../test-cluster.js";
 
 const { FAILED_PRECONDITION, INVALID_ARGUMENT } = status;
@@ -90,7 +92,7 @@ test("what a service has from before passes a change, a rollback and an undo", a
   const write = () => ({ serviceId: id, serviceVersion: present().meta?.version, spec: old });
   for (const goBack of [
     () => cluster.call(ServiceImagesService.update, ServiceWrite.fromPartial({ ...write(), restoredSpecVersion })),
-    () => cluster.call(ControlService.updateService, UpdateServiceRequest.fromPartial({ ...write(), rollback: 1 })),
+    () => cluster.call(ControlService.updateService, { ...write(), ...OPENING_ROLLBACK }),
   ]) {
     await close();
     await refusedAs(

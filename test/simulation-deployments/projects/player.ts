@@ -170,9 +170,9 @@ class ProjectPlayer {
       case "up":
         return this.#up(step);
       case "stack rollback":
-        return void (await this.#run(["stack", "rollback", "--yes", ...PATIENCE, site.stack]));
+        return void (await this.#run(["stack", "rollback", "--yes", "--restore-values", ...PATIENCE, site.stack]));
       case "service rollback":
-        return void (await this.#run(["service", "rollback", "--detach", `${site.stack}_web`]));
+        return void (await this.#run(["service", "rollback", "--detach", "--restore-values", `${site.stack}_web`]));
       case "restart":
         return void (await this.#run(["service", "update", "--force", "--detach", `${site.stack}_web`]));
       case "down":

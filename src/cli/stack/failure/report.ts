@@ -233,8 +233,9 @@ function keptLines(failed: FailedDeployment): readonly string[] {
     target.services.some((one) => one.name === name) ? "rolls back" : "removes",
   );
   const effects = [...byEffect].map(([effect, names]) => `${effect} ${serviceList(names)}`);
+  const limit = byEffect.has("removes") ? ", unless that would open a protected URL" : "";
   return effects.length > 0
-    ? [`If you accept this risk, use "tsctl stack rollback", which ${effects.join(" and ")}.`]
+    ? [`If you accept this risk, use "tsctl stack rollback", which ${effects.join(" and ")}${limit}.`]
     : [];
 }
 

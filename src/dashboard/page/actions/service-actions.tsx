@@ -1,3 +1,4 @@
+import type { ValueChoice } from "../../protocol.js";
 import type { ServiceData } from "../../views/service.js";
 import { ActionButton } from "./actions.js";
 
@@ -38,7 +39,11 @@ export function ServiceActions({
         />
       )}
       {hasPrevious && !isJob && (
-        <ActionButton verb="Roll back" object={name} action={() => ({ kind: "roll-back", serviceId })} />
+        <ActionButton
+          verb="Roll back"
+          object={name}
+          action={(values) => ({ kind: "roll-back", serviceId, values: values as ValueChoice })}
+        />
       )}
       {!schedule && <ActionButton verb="Restart" object={name} action={() => ({ kind: "restart", serviceId })} />}
     </>

@@ -1,3 +1,4 @@
+import type { ValueChoice } from "../../protocol.js";
 import type { RevisionRow } from "../../views/history.js";
 import type { ServiceData, Setting } from "../../views/service.js";
 import { ActionButton } from "../actions/actions.js";
@@ -125,7 +126,7 @@ function Revisions({ id: serviceId, name, isJob }: ServiceData) {
         <ActionButton
           verb="Roll back"
           object={`${name} to revision ${number}`}
-          action={() => ({ kind: "roll-back", serviceId, revision: number })}
+          action={(values) => ({ kind: "roll-back", serviceId, revision: number, values: values as ValueChoice })}
         />
       )}
     </li>

@@ -1,4 +1,5 @@
 /** The page of a stack, where a teammate starts. */
+import type { ValueChoice } from "../../protocol.js";
 import type { ServicesData } from "../../views/services.js";
 import type { ReleaseRow, StackData } from "../../views/stack.js";
 import type { LogExcerpts, StackProblem } from "../../views/stack-problems.js";
@@ -26,7 +27,11 @@ export function ServicesOrStackScreen() {
   return (
     <>
       <PageHeader title={stack} parent={SERVICES} detail={<CurrentRelease />}>
-        <ActionButton verb="Roll back" object={stack} action={() => ({ kind: "roll-back-stack", stack })} />
+        <ActionButton
+          verb="Roll back"
+          object={stack}
+          action={(values) => ({ kind: "roll-back-stack", stack, values: values as ValueChoice })}
+        />
       </PageHeader>
       <Tabs tabs={{ overview: ["Overview", overview], logs: ["Logs", () => <Logs name={stack} namesTasks />] }} />
     </>
@@ -163,7 +168,7 @@ function Releases({ stack }: { readonly stack: string }) {
         <ActionButton
           verb="Roll back"
           object={`${stack} to release ${number}`}
-          action={() => ({ kind: "roll-back-stack", stack, release: number })}
+          action={(values) => ({ kind: "roll-back-stack", stack, release: number, values: values as ValueChoice })}
         />
       )}
     </li>

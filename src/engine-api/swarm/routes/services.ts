@@ -9,10 +9,12 @@ import { ResolveImages, Writer } from "../../../api/generated/tswarm/v1/service_
 import { serviceRouting } from "../../../model/ingress/http-routes.js";
 import { unaskedOpening } from "../../../model/ports/publish-opening.js";
 import { mayLoseProtection, unmeantDrop } from "../../../model/updates/protections.js";
+import { markedByHand, withRestrictionsByHand } from "../../../model/updates/set-by-hand.js";
 import { serverMounts } from "../../../model/volumes/server-mounts.js";
 import { runtimeName } from "../../../model/workload.js";
 import { type Connection, hasStatus, RpcError } from "../../../operations/connection.js";
 import { SERVICE_FILTERS } from "../../../operations/filters.js";
+import { planServiceRollback } from "../../../operations/history/revisions.js";
 import { type Written, writeNewService, writeService } from "../../../operations/image/service-writes.js";
 import { serviceName, servicesRequest } from "../../../operations/objects.js";
 import { Status } from "../../../operations/rpc-status.js";
@@ -120,22 +122,27 @@ export const serviceHandlers: Handlers = {
       throw new ApiError(400, `invalid registryAuthFrom '${authFrom}'`);
     const connection = cluster.manager();
     const current = await findService(connection, call.params.id!);
-    const spec = await sentService(call, cluster, current.spec);
+    const spec = withRestrictionsByHand(current.spec, await sentService(call, cluster, current.spec));
     const isRollback = rollback === Rollback.PREVIOUS;
     // These guards are checked here, so that they hold under Docker's leader too.
     const opening = isRollback ? undefined : (unaskedOpening(current.spec, spec) ?? unmeantDrop(current.spec, spec));
     if (opening !== undefined) throw new ApiError(400, opening);
     const ofHold = await holdOptions(connection, current, isRollback);
-    const next = isRollback ? current.previousSpec : spec;
+    const { spec: next, outcome } = isRollback
+      ? await planServiceRollback(connection, current, undefined)
+      : { spec, outcome: undefined };
     const warnings = next ? await warningsOf(cluster, call, { current, spec: next, isRollback }) : null;
     const change = { serviceId: current.id, serviceVersion, spec };
     const named = mayLoseProtection(current.spec, spec) && AS_DOCKER;
+    // "docker service update" says where the credentials come from, and "docker stack deploy" does not.
+    const ofFile = authFrom === "" && current.spec && markedByHand(current.spec, spec) !== spec && { isFromFile: true };
     const written = isRollback
       ? await connection.call(ControlService.updateService, { ...change, rollback })
-      : await writeService(connection, change, { resolve: resolveOf(call, spec), ...named, ...ofHold });
+      : await writeService(connection, change, { resolve: resolveOf(call, spec), ...named, ...ofHold, ...ofFile });
     // "docker stack deploy" sends unchanged services too, and an earlier change of those must not keep a repair from passing.
     await confirmAccess(connection, narrowedServices([{ before: current, spec: next }]));
-    return { status: 200, body: { Warnings: allWarnings(warnings?.length ? warnings : null, written) } };
+    const all = [...(warnings ?? []), ...(outcome?.kept ?? [])];
+    return { status: 200, body: { Warnings: allWarnings(all.length > 0 ? all : null, written) } };
   },
 
   "DELETE /services/{id}": async (cluster, call) => {

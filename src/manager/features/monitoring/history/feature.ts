@@ -1,16 +1,18 @@
 /** The history of events, the revisions of services, and the releases of stacks. */
 
-import { HistoryService } from "../../../../api/generated/tswarm/v1/history.js";
+import { HistoryService, type RollBackRequest } from "../../../../api/generated/tswarm/v1/history.js";
 import { ReleasesService } from "../../../../api/generated/tswarm/v1/releases.js";
-import { controlWrite } from "../../../control/context.js";
+import { control as controlRead, controlWrite } from "../../../control/context.js";
 import type { Feature, MemberPart } from "../../../feature.js";
 import { ControlLoop } from "../../../loop/control-loop.js";
 import { Compactor } from "./compactor.js";
 import { EventLog } from "./event-log.js";
-import { HistoryHandlers, rollBack } from "./history-service.js";
+import { HistoryHandlers, planRollBack, rollBack } from "./history-service.js";
 import { HISTORY_KINDS } from "./lanes.js";
+import { MARKS_BY_HAND } from "./marks-by-hand.js";
 import { historyRecorder } from "./recorder.js";
 import { releasesService } from "./releases-service.js";
+import { REPLACED_SINCE } from "./replaced-since.js";
 import { recordAccess } from "./reported-access.js";
 import { revisionsOf } from "./revision-records.js";
 
@@ -20,6 +22,7 @@ interface HistoryPart extends MemberPart {
 
 export const HISTORY: Feature<ControlLoop, HistoryPart> = {
   hiddenKinds: HISTORY_KINDS,
+  admission: [REPLACED_SINCE, MARKS_BY_HAND],
   earlierSpecs: (read, service) => revisionsOf(read, service).map(({ revision }) => revision?.spec),
   keptVersions: (read, service) =>
     revisionsOf(read, service).map(({ revision, specVersion }) => ({ spec: revision.spec, specVersion })),
@@ -43,6 +46,9 @@ export const HISTORY: Feature<ControlLoop, HistoryPart> = {
       onEveryManager: ({ handlers }) => handlers.reads,
       onLeader: (_, { control }) => ({
         rollBack: controlWrite(control, rollBack),
+        planRollBack: controlRead(control, (request: RollBackRequest) =>
+          control.store.view((read) => planRollBack(read, request)),
+        ),
         recordAccess: recordAccess(control),
       }),
     },

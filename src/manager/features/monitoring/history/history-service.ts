@@ -1,21 +1,30 @@
 /** Serves tswarm.v1.History. */
 
 import type { UntypedServiceImplementation } from "@grpc/grpc-js";
+import type { Service } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import type {
   HistoryEventsRequest,
   HistoryEventsResponse,
   ListRevisionsRequest,
   ListRevisionsResponse,
+  RollBackPlan,
   RollBackRequest,
   RollBackResponse,
 } from "../../../../api/generated/tswarm/v1/history.js";
 import { asWritten } from "../../../../model/images/service-images.js";
 import { changeWithoutCommand } from "../../../../model/secrets/hidden-arguments.js";
+import type { ManualRollback } from "../../../../model/updates/manual-rollback.js";
+import { outcomeOf } from "../../../../model/updates/rollback-choices.js";
 import { type ResponseStream, serverStream } from "../../../../rpc/server-call.js";
 import { notFound, unavailable } from "../../../../rpc/status-error.js";
+import type { StoreReader } from "../../../../store/tables.js";
 import { type ControlContext, control, findService } from "../../../control/context.js";
-import { rollBackToSpec } from "../../../control/roll-back-to.js";
+import { type KeptRevision, rollBackToSpec } from "../../../control/roll-back-to.js";
+import { plainRollback } from "../../../control/services.js";
+import { basisOf, rollbackByHand } from "../../../task-rules/kept-restrictions.js";
+import { withoutCredentials } from "../../../task-rules/registry-credentials.js";
 import { streamEvents } from "./event-stream.js";
+import { replacedInService } from "./replaced-since.js";
 import { revisionsOf } from "./revision-records.js";
 
 export class HistoryHandlers {
@@ -54,18 +63,34 @@ function listRevisions({ store }: ControlContext, { serviceId }: ListRevisionsRe
 }
 
 export async function rollBack(context: ControlContext, request: RollBackRequest): Promise<RollBackResponse> {
-  const { revision, specVersion } = context.store.view((read) => {
-    const service = findService(read, request.serviceId);
-    const kept = revisionsOf(read, service);
-    const found = kept.find((one) => one.revision.number === request.revision);
-    if (found) return found;
-    const numbers = rangesText(kept.map((one) => one.revision.number));
-    throw notFound(
-      `service ${service.spec?.annotations?.name} has no revision ${request.revision}; its history has ${numbers}`,
-    );
-  });
-  await rollBackToSpec(context, request, { number: revision.number, spec: revision.spec!, specVersion });
+  const revision = context.store.view((read) => revisionToRestore(read, findService(read, request.serviceId), request));
+  await rollBackToSpec(context, request, revision);
   return {};
+}
+
+/** @throws StatusError */
+export function planRollBack(read: StoreReader, request: RollBackRequest): RollBackPlan {
+  const { serviceId, revision, choices } = request;
+  const service = findService(read, serviceId);
+  const restricted = revision === 0 ? plainRollback(read, service, choices) : revisionToRestore(read, service, request);
+  const { spec, replaced } = replacedInService(read, service, restricted.spec, choices);
+  return { spec: asWritten(withoutCredentials(spec)), outcome: outcomeOf(restricted.notes, replaced, choices) };
+}
+
+/** @throws StatusError */
+function revisionToRestore(
+  read: StoreReader,
+  service: Service,
+  { revision: number, choices }: RollBackRequest,
+): KeptRevision & ManualRollback {
+  const kept = revisionsOf(read, service);
+  const found = kept.find((one) => one.revision.number === number);
+  if (!found) {
+    const numbers = rangesText(kept.map((one) => one.revision.number));
+    throw notFound(`service ${service.spec?.annotations?.name} has no revision ${number}; its history has ${numbers}`);
+  }
+  const { revision, specVersion } = found;
+  return { number, specVersion, ...rollbackByHand(read, basisOf(service), revision.spec!, choices) };
 }
 
 /** Returns "1, 4 to 9". @param numbers in ascending order */

@@ -1,9 +1,13 @@
 /** Decides what the return to a release means for each service of a stack. */
+
 import { isDeepStrictEqual } from "node:util";
 import type { Service } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../../../api/generated/docker/swarmkit/v1/specs.js";
+import type { RollbackChoices } from "../../../../api/generated/tswarm/v1/history.js";
 import {
   ServiceRollback_Action as Action,
+  Release_Doubt as Doubt,
+  type PlanRollbackResponse,
   type Release,
   type ReleasedService,
   type RestoreServiceRequest,
@@ -19,19 +23,24 @@ import {
   lastWorking,
   previousRelease,
 } from "../../../../model/stacks/releases.js";
+import type { ManualRollback } from "../../../../model/updates/manual-rollback.js";
+import { outcomeOf } from "../../../../model/updates/rollback-choices.js";
 import { rerunsSchemaMigration } from "../../../../model/updates/rollback-target.js";
 import { failedPrecondition, notFound } from "../../../../rpc/status-error.js";
 import { nameKey, type StoreReader } from "../../../../store/tables.js";
 import { serviceName } from "../../../calls/names.js";
 import { serviceChanges } from "../../../events/service-events.js";
 import { specVersionOf } from "../../../orchestrator/new-task.js";
+import { rollbackByHand } from "../../../task-rules/kept-restrictions.js";
 import { withoutCredentials } from "../../../task-rules/registry-credentials.js";
 import { missingObjects } from "../../../task-rules/task-references.js";
 import { routeSecrets } from "../../ingress/route-secrets.js";
 import { withPresentNetworks } from "./project-down.js";
-import { isAwaited, isMixOf, withPresentState } from "./release-comparison.js";
-import { judgedReleases } from "./release-convergence.js";
+import { isAwaited, isMixOf, releasedAs, withPresentState } from "./release-comparison.js";
+import { judgedReleases, unrecordedRelease } from "./release-convergence.js";
 import { releasesOf, servicesOf, stackOf } from "./release-records.js";
+import { guardingServices, releaseBasis } from "./release-restrictions.js";
+import { type ReplacedSince, replacedSince } from "./replaced-since.js";
 import { findRevision } from "./revision-records.js";
 
 /** Returns the release that a rollback without a target returns to. */
@@ -133,26 +142,71 @@ export function obstacleOf(
   return undefined;
 }
 
-export function planRollback(read: StoreReader, release: Release): readonly ServiceRollback[] {
-  const restored = release.services.map((released): ServiceRollback => {
-    const { action, spec, changes } = planService(read, release, released);
-    return { name: released.name, action, spec: asWritten(spec), changes };
+/** @throws StatusError when access would open */
+export function planRollback(
+  read: StoreReader,
+  release: Release,
+  choices: RollbackChoices | undefined,
+): Pick<PlanRollbackResponse, "services" | "outcome"> {
+  const state = stateOfStack(read, release.stack);
+  const restored = release.services.map((one) => ({
+    ...planService(read, release, one, state, choices),
+    name: one.name,
+  }));
+  const added = servicesOf(read, release.stack).filter((service) => !releasedAs(release, serviceName(service)));
+  const guards = choices?.allowsOpening ? [] : guardingServices(read, added, restored);
+  const written = restored.filter(({ action }) => action !== Action.SKIP);
+  const notes = [
+    ...written.flatMap((one) => one.notes),
+    ...guards.map(
+      (one) =>
+        `service ${serviceName(one)} is not removed, because its URLs would then reach another service without its access rules`,
+    ),
+  ];
+  const removal = (service: Service): ServiceRollback => ({
+    name: serviceName(service),
+    action: Action.REMOVE,
+    spec: undefined,
+    changes: [],
   });
-  const added = servicesOf(read, release.stack)
-    .map(serviceName)
-    .filter((name) => !release.services.some((one) => one.name === name));
-  return [...restored, ...added.map((name) => ({ name, action: Action.REMOVE, spec: undefined, changes: [] }))];
+  return {
+    services: [
+      ...restored.map(({ name, action, spec, changes }) => ({ name, action, spec: asWritten(spec), changes })),
+      ...added.map((service) => (guards.includes(service) ? unchanged(service) : removal(service))),
+    ],
+    outcome: outcomeOf(
+      notes,
+      written.flatMap(({ replaced }) => replaced),
+      choices,
+    ),
+  };
 }
 
 /** Plans a rollback that changes nothing. It names all services, since a client takes the others for removed. */
 export function unchangedServices(read: StoreReader, stack: string): readonly ServiceRollback[] {
-  return servicesOf(read, stack).map((service) => {
-    const spec = asWritten(withoutCredentials(service.spec!));
-    return { name: serviceName(service), action: Action.KEEP, spec, changes: [] };
-  });
+  return servicesOf(read, stack).map(unchanged);
 }
 
-interface RestoredService extends Pick<ServiceRollback, "action" | "changes"> {
+function unchanged(service: Service): ServiceRollback {
+  const spec = asWritten(withoutCredentials(service.spec!));
+  return { name: serviceName(service), action: Action.KEEP, spec, changes: [] };
+}
+
+interface StackState {
+  readonly releases: readonly Release[];
+  /** Whether the stack runs what no release has recorded yet, and that has not failed. */
+  readonly isChangedByHand: boolean;
+}
+
+function stateOfStack(read: StoreReader, stack: string): StackState {
+  const releases = judgedReleases(read, stack);
+  // A rollback that is under way has recorded that already.
+  if (releases.at(-1)?.state === State.UNFINISHED) return { releases, isChangedByHand: false };
+  const found = unrecordedRelease(read, servicesOf(read, stack), releases);
+  return { releases, isChangedByHand: found !== undefined && found.doubt !== Doubt.BROKEN };
+}
+
+interface RestoredService extends Pick<ServiceRollback, "action" | "changes">, ManualRollback, ReplacedSince {
   /** With the digests that the release ran. */
   readonly spec: ServiceSpec;
   readonly present: Service | undefined;
@@ -165,22 +219,36 @@ export function planRestore(read: StoreReader, { stack, number, name }: RestoreS
   const release = restorableRelease(read, stack, number, name);
   const released = release.services.find((one) => one.name === name);
   if (!released) throw notFound(`release ${number} of ${stack} has no service ${name}`);
-  return planService(read, release, released);
+  return planService(read, release, released, stateOfStack(read, stack), rollbackOrigin(read, stack, number)?.choices);
+}
+
+/** Returns what the author of the rollback that is under way has asked for. */
+export function rollbackOrigin(read: StoreReader, stack: string, number: number): Release["origin"] {
+  const origin = releasesOf(read, stack).at(-1)?.origin;
+  return origin?.restores === number ? origin : undefined;
 }
 
 /** Plans one service of a release that can be restored. */
-export function planService(
+function planService(
   read: StoreReader,
   release: Release,
   { name, id, revision }: ReleasedService,
+  { releases, isChangedByHand }: StackState,
+  choices: RollbackChoices | undefined,
 ): RestoredService {
   const kept = findRevision(read, id, revision)!;
   const present = serviceNamed(read, name);
-  const releases = releasesOf(read, release.stack);
   const later = releases.filter(({ number }) => number > release.number);
   const isScaledSince = later.some(({ origin }) => origin?.scaled.includes(name));
   const old = withPresentNetworks(read, kept.revision.spec!, releases);
-  const spec = present ? withPresentState(old, present.spec!, isScaledSince) : old;
+  const earlier = present ? withPresentState(old, present.spec!, isScaledSince) : old;
+  const { spec: restricted, notes } = rollbackByHand(
+    read,
+    releaseBasis(read, release, earlier, present),
+    earlier,
+    choices,
+  );
+  const { spec, replaced } = replacedSince(read, releases, present, restricted, choices, isChangedByHand);
   const changes = present ? serviceChanges({ spec: withoutCredentials(present.spec!) }, { spec }, read) : [];
   // A release that records other clients' writes has no `depends_on`, so the later releases are asked too.
   const awaited = isAwaited(spec, release.state === State.FOUND ? [release, ...later] : [release]);
@@ -188,7 +256,15 @@ export function planService(
   const isSkipped = rerunsSchemaMigration({ spec, specVersion: kept.specVersion }, present, tasks, awaited);
   const write = present ? Action.UPDATE : Action.CREATE;
   const action = present && changes.length === 0 ? Action.KEEP : isSkipped ? Action.SKIP : write;
-  return { action, spec, changes, present, specVersion: present?.id === id ? kept.specVersion : undefined };
+  return {
+    action,
+    spec,
+    changes,
+    notes,
+    replaced,
+    present,
+    specVersion: present?.id === id ? kept.specVersion : undefined,
+  };
 }
 
 export function serviceNamed(read: StoreReader, name: string): Service | undefined {

@@ -1,4 +1,5 @@
 /** Serves tswarm.v1.Releases. */
+
 import type { UntypedServiceImplementation } from "@grpc/grpc-js";
 import type { ServiceSpec } from "../../../../api/generated/docker/swarmkit/v1/specs.js";
 import {
@@ -25,17 +26,20 @@ import { createService } from "../../../control/services.js";
 import { judgedReleases } from "./release-convergence.js";
 import { neededIds } from "./release-needs.js";
 import { releasesOf } from "./release-records.js";
+import { privateKeysOfStack } from "./release-restrictions.js";
 import {
   obstacleOf,
   planRestore,
   planRollback,
   restorableRelease,
   rollbackNotes,
+  rollbackOrigin,
   serviceNamed,
   unchangedServices,
   undoneRelease,
 } from "./release-rollback.js";
 import { beginRelease, finishRelease, forgetReleases, keepReleases, withRevisions } from "./releases.js";
+import { checkAnswered } from "./replaced-since.js";
 import { runningReleases } from "./running-releases.js";
 
 export function releasesService(context: ControlContext): UntypedServiceImplementation {
@@ -76,7 +80,7 @@ function listReleases(read: StoreReader, { stack, includesRunning }: ListRelease
 /** Refuses beforehand what would stop the rollback halfway. @throws StatusError */
 async function checkedPlan(
   { store, features, leaderPart }: ControlContext,
-  { stack, number, allowsEmptyVolumes }: PlanRollbackRequest,
+  { stack, number, allowsEmptyVolumes, choices }: PlanRollbackRequest,
 ): Promise<PlanRollbackResponse> {
   const { returns, ...plan } = store.view((read) => {
     const release = restorableRelease(read, stack, number);
@@ -86,11 +90,11 @@ async function checkedPlan(
       const notes = [`release ${undone.number} of ${stack} has been rolled back already`];
       return { release, services: unchangedServices(read, stack), notes, isUndone: true, returns: [] };
     }
-    const services = planRollback(read, release);
+    const { services, outcome } = planRollback(read, release, choices);
     const returns = services
       .filter(({ action }) => action === Action.UPDATE || action === Action.CREATE)
       .map(({ name, spec }) => ({ spec: spec!, stored: serviceNamed(read, name) }));
-    return { release, services, notes: rollbackNotes(read, release), returns };
+    return { release, services, notes: rollbackNotes(read, release), outcome, returns };
   });
   for (const feature of allowsEmptyVolumes ? [] : features.all) {
     const leader = leaderPart?.(feature);
@@ -104,19 +108,27 @@ async function restoreService(
   request: RestoreServiceRequest,
 ): Promise<RestoreServiceResponse> {
   const { number, name, serviceVersion } = request;
-  const { action, spec, present, specVersion } = context.store.view((read) => planRestore(read, request));
+  const { allowsEmptyVolumes, choices } =
+    context.store.view((read) => rollbackOrigin(read, request.stack, number)) ?? {};
+  const planned = context.store.view((read) => planRestore(read, request));
+  const { action, spec, present, specVersion } = planned;
   if (action === Action.SKIP)
     throw failedPrecondition(`job ${name} is not rolled back, because that would run the job again`);
-  const origin = context.store.view((read) => releasesOf(read, request.stack).at(-1)?.origin);
-  const allowsEmptyVolumes = origin?.restores === number && origin.allowsEmptyVolumes;
+  checkAnswered(planned, choices);
+  const privateKeys = context.store.view((read) => privateKeysOfStack(read, request.stack));
   if (!present) {
-    const options = { resolve: ResolveImages.NEVER, takesOverRoutes: true, ...asRollback(allowsEmptyVolumes) };
+    const options = {
+      resolve: ResolveImages.NEVER,
+      takesOverRoutes: true,
+      privateKeys,
+      ...asRollback(allowsEmptyVolumes),
+    };
     const { service } = await createService(context, { spec: withDigests(spec) }, options);
     return { serviceId: service?.id ?? "" };
   }
   if (action === Action.UPDATE) {
     const service = { serviceId: present.id, serviceVersion, allowsEmptyVolumes };
-    await rollBackToSpec(context, service, { number, spec, specVersion, isRelease: true });
+    await rollBackToSpec(context, service, { number, spec, specVersion, isRelease: true, privateKeys });
   }
   return { serviceId: present.id };
 }

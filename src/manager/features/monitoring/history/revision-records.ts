@@ -7,6 +7,7 @@ import { CREDENTIALS_FIELD } from "../../../../model/history/spec-changes.js";
 import { listBytes, MAX_LIST_BYTES } from "../../../../model/network/allow-list-labels.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import { specVersionOf } from "../../../orchestrator/new-task.js";
+import { PRIVATE_PORTS } from "../../../private-ports.js";
 import { addExtension, Records, type RecordWriter } from "../../../resource-records.js";
 import { withoutCredentials } from "../../../task-rules/registry-credentials.js";
 import { CHANGES, HISTORY_KINDS } from "./lanes.js";
@@ -56,7 +57,7 @@ function creatorOf(read: StoreReader, serviceId: string): Author | undefined {
 }
 
 /** A service's records have the slots from 0 on, without a gap. */
-function storedRevisions(read: StoreReader, serviceId: string): KeptRevision[] {
+export function storedRevisions(read: StoreReader, serviceId: string): KeptRevision[] {
   const revisions: KeptRevision[] = [];
   for (let slot = 0; ; slot++) {
     const stored = REVISIONS.get(read, keyOf({ serviceId, slot }));
@@ -109,7 +110,9 @@ function save(tx: RecordWriter, serviceId: string, revisions: readonly KeptRevis
   }
 }
 
+/** The record of a service's private ports lasts as long as its revisions, since a rollback may create the service again. */
 export function removeRevisions(tx: RecordWriter, serviceId: string): void {
+  PRIVATE_PORTS.remove(tx, serviceId);
   for (let slot = 0; tx.get("resource", REVISIONS.idOf(keyOf({ serviceId, slot }))); slot++) {
     REVISIONS.remove(tx, keyOf({ serviceId, slot }));
   }
@@ -117,7 +120,7 @@ export function removeRevisions(tx: RecordWriter, serviceId: string): void {
 
 /** Returns the ids of the records whose services were removed, and are in no kept release. */
 export function orphanedRevisions(read: StoreReader): readonly string[] {
-  const ids = read.find("resource", "kind", REVISIONS.kind).map(({ id }) => id);
+  const ids = [REVISIONS, PRIVATE_PORTS].flatMap(({ kind }) => read.find("resource", "kind", kind)).map(({ id }) => id);
   const released = new Set(keptServices(read).map(({ id }) => id));
   const isNeeded = (serviceId: string) => released.has(serviceId) || read.get("service", serviceId) !== undefined;
   return ids.filter((id) => !isNeeded(id.split("/")[1]!));

@@ -15,7 +15,7 @@ import {
   privateKeysIn,
   privatePorts,
 } from "../../../../model/network/private-ports.js";
-import { portKey } from "../../../../model/ports/publish-label.js";
+import { continuedPorts, portKey } from "../../../../model/ports/publish-label.js";
 import { serviceNetworks } from "../../../../model/service-spec.js";
 import { isSameEndpoint } from "../../../../model/task-meaning.js";
 import { failedPrecondition } from "../../../../rpc/status-error.js";
@@ -31,7 +31,7 @@ import { isNodeLost } from "../../../task-rules/task-life.js";
 import { lacksLists } from "./assignments.js";
 
 export const DATABASE_PORTS: AdmissionStep = {
-  paths: ["create", "update", "dry-run"],
+  paths: ["create", "update", "dry-run", "rollback", "rollback-to"],
   verify: checkEnforced,
   apply(service, write, tx, record) {
     const ports = beginningPorts(write, tx);
@@ -46,8 +46,8 @@ export const DATABASE_PORTS: AdmissionStep = {
   },
 };
 
-export function noteDatabasePorts({ writes, read, isRollback }: DryRun): readonly string[] {
-  return (isRollback ? [] : writes).flatMap((write) => {
+export function noteDatabasePorts({ writes, read, ...run }: DryRun): readonly string[] {
+  return (run.isRollback ? [] : writes).flatMap((write) => {
     const ports = beginningPorts(write, read);
     if (ports.length === 0) return [];
     return `service ${write.spec.annotations?.name}: ${admitsText(ports)}, because the service is a database; to choose the clients yourself, list their addresses in the label ${ALLOW_FROM_LABEL}`;
@@ -104,9 +104,28 @@ function admitsText(ports: readonly PortConfig[]): string {
 
 function beginningPorts(write: ServiceWrite, read: StoreReader): readonly PortConfig[] {
   const { spec, stored } = write;
+  if (isRollback(write)) return returningPorts(write, read);
   const ports = newDatabasePorts(spec, stored?.spec);
   if (ports.length === 0 || isUndo(write) || !mayBeginAccessDefault(read)) return [];
   return isTakenOver(write, read) ? [] : ports;
+}
+
+/** Lists the ports of a rollback that take the place of private ones. A port that was open and is not replaced stays open. */
+function returningPorts(
+  { spec, stored, serviceId, privateKeys = [] }: ServiceWrite,
+  read: StoreReader,
+): readonly PortConfig[] {
+  const own = privateKeysOf(read, serviceId);
+  const continued = continuedPorts(stored?.spec?.endpoint?.ports ?? [], spec.endpoint?.ports ?? []);
+  return databasePorts(spec).filter((port) => {
+    const present = continued(port);
+    if (own.includes(portKey(port))) return false;
+    return present ? own.includes(portKey(present)) : privateKeys.includes(portKey(port));
+  });
+}
+
+function isRollback({ emptyVolumes }: ServiceWrite): boolean {
+  return emptyVolumes !== undefined;
 }
 
 function isUndo({ spec, restoredSpec }: ServiceWrite): boolean {
@@ -118,7 +137,7 @@ function checkEnforced(write: ServiceWrite, read: StoreReader): void {
   const { spec, stored } = write;
   const beginning = beginningPorts(write, read);
   const ports = portsKeptPrivate(write, read);
-  if (ports.length === 0 || isUndo(write)) return;
+  if (ports.length === 0 || isUndo(write) || (isRollback(write) && beginning.length === 0)) return;
   const rule = `${portsText(ports)} of a database must admit only ${PRIVATE_CLIENTS}`;
   const known = beginning.length > 0 ? [] : localNetworks(stored?.spec, read);
   const network = localNetworks(spec, read).find((name) => !known.includes(name));

@@ -28,7 +28,6 @@ import { unaryService } from "../../../calls/unary-service.js";
 import { CHOSEN } from "../../../control/hooks.js";
 import { serviceOpenings } from "../../../events/service-events.js";
 import type { Feature } from "../../../feature.js";
-import { PRIVATE_PORTS } from "../../../private-ports.js";
 import type { NeededPlugin } from "../../../scheduler/plugins.js";
 import { PRESENT_LISTS } from "./assignments.js";
 import { checkLists } from "./checks.js";
@@ -83,7 +82,6 @@ export const ALLOW_LISTS: Feature = {
   admission: [{ paths: CHOSEN, check: checkLists }, DATABASE_PORTS],
   reviewDryRun: reviewLists,
   noteDryRun: noteDatabasePorts,
-  removeService: (tx, { id }) => PRIVATE_PORTS.remove(tx, id),
   openings: (changes) => serviceOpenings(changes, listWarnings),
   plugin: neededFilter,
   amendment: PRESENT_LISTS,

@@ -5,6 +5,7 @@ import { MEANING_OF_UP } from "../../../../model/docker/docker-limits.js";
 import { internalLabel } from "../../../../model/labels/label.js";
 import { CONTAINER_NAME_LABEL, EXPOSED_LABEL } from "../../../../model/stacks/compose-labels.js";
 import {
+  BY_HAND_LABEL,
   DEFAULTS_LABEL,
   hasComposeMeaning,
   MEANING_LABEL,
@@ -32,6 +33,7 @@ export const COMPOSE_MEANING: Feature = {
   labels: [
     internalLabel(MEANING_LABEL, "service", "container"),
     internalLabel(VARIABLES_LABEL, "service"),
+    internalLabel(BY_HAND_LABEL, "service"),
     internalLabel(OVERRIDES_LABEL, "service"),
     internalLabel(DEFAULTS_LABEL, "service"),
     internalLabel(NO_RESTART_LABEL, "service"),

@@ -15,9 +15,12 @@ export function noteRollbacks(changes: readonly StoreEvent[], tx: Transaction): 
     const newest = releases.at(-1);
     if (!stored || newest?.state !== State.UNFINISHED || !newest.origin?.restores) continue;
     const { time } = firstWithContent(newest, releases);
+    // The variables of images go back with them in any case.
+    const goesBack = (name: string): boolean =>
+      !newest.origin?.choices?.keepsValues || stored.imageNames.includes(name);
     const entries = stored.entries.map((one) => ({
       ...one,
-      isRolledBack: compareTimes(one.time, time) > 0 || undefined,
+      isRolledBack: (compareTimes(one.time, time) > 0 && goesBack(one.name)) || undefined,
     }));
     VARIABLES.put(tx, { ...stored, entries });
   }
