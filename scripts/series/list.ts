@@ -77,6 +77,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "cluster/sidecar-move",
     "cluster/slow-init",
     "cluster/standalone-containers",
+    "cluster/strangers",
     "cluster/switched-off",
     "cluster/task-churn",
     "cluster/volume-upgrade",

@@ -4,13 +4,13 @@ import { join } from "node:path";
 import test from "ava";
 import { taskProcess } from "../../scripts/demo/task-process.js";
 import type { Cluster } from "../../scripts/fabric/cluster.js";
-import { nodeStates } from "../../scripts/fabric/control-client.js";
 import { until } from "../../scripts/fabric/poll.js";
 import { seedsIn } from "../seed-ranges.js";
 import { CLIENTS, hostFolder } from "./kept-data/clients.js";
 import { storyImages } from "./kept-data/services.js";
 import { Site } from "./kept-data/site.js";
 import { drawStory, HOSTS, type Step } from "./kept-data/story.js";
+import { cutPower } from "./story-parts.js";
 import { STEADY_LEADER, withCluster } from "./with-cluster.js";
 
 const LIMIT_MS = 3_600_000;
@@ -24,19 +24,6 @@ function prepareHosts(cluster: Cluster): void {
     for (const folder of Object.keys(CLIENTS).map(hostFolder))
       cluster.run(host, ["sh", "-c", `mkdir -p ${folder}/notes && touch ${folder}/app.db`]);
   }
-}
-
-async function cutPower(cluster: Cluster, host: string): Promise<void> {
-  await cluster.powerOff(host);
-  // The leader then replaces the host's tasks, where their data lets it.
-  if (!cluster.managers.includes(host))
-    await cluster.until("the node is down", async () =>
-      (await nodeStates(cluster.socket)).some((node) => !node.isReady),
-    );
-  cluster.heal(host);
-  await cluster.engines.of(host).restart();
-  await cluster.startDaemon(host);
-  await cluster.untilReady();
 }
 
 async function play(cluster: Cluster, sites: readonly Site[], step: Step): Promise<void> {

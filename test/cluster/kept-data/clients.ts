@@ -1,8 +1,7 @@
 /** Says with which commands the user of each client deploys and changes the story's services. The module is pure. */
+import type { Command } from "../story-parts.js";
 import { STORY_SERVICES } from "./services.js";
 import { SERVICES, type ServiceName } from "./story.js";
-
-export type Command = readonly ["tsctl" | "docker", ...string[]];
 
 /** What the user wants. A Compose file with it is in the current directory. */
 export interface Wish {

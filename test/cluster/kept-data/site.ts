@@ -1,13 +1,11 @@
 /** One client's copy of the story's services in a cluster, with the rows that they have acknowledged. */
-import { execFile } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Cluster } from "../../../scripts/fabric/cluster.js";
 import { runningTasks } from "../../../scripts/fabric/control-client.js";
 import { until } from "../../../scripts/fabric/poll.js";
-import { BUILD } from "../../../scripts/fabric/programs.js";
-import { localSockets } from "../../../src/model/nodes/local-sockets.js";
-import { CLIENTS, type Client, type Command, composeText, type Wish } from "./clients.js";
+import { runInFolder } from "../story-parts.js";
+import { CLIENTS, type Client, composeText, type Wish } from "./clients.js";
 import { STORY_SERVICES } from "./services.js";
 import { SERVICES, type ServiceName } from "./story.js";
 
@@ -42,7 +40,9 @@ export class Site {
     this.#wish = { stack, replicas, version: version + (action === "update" ? 1 : 0) };
     writeFileSync(join(this.#folder, "compose.yaml"), composeText(this.#wish));
     const before = action === "update" || action === "recreate" ? await this.runningTasks() : [];
-    await Promise.all(CLIENTS[stack]![action](this.#wish).map((command) => this.#run(command)));
+    await Promise.all(
+      CLIENTS[stack]![action](this.#wish).map((command) => runInFolder(this.#cluster, this.#folder, command)),
+    );
     await this.untilRunning(before);
   }
 
@@ -91,20 +91,5 @@ export class Site {
   #until(what: string, holds: () => Promise<boolean>): Promise<void> {
     const explain = async () => (await this.#cluster.outcomeMeanwhile(["why"])).stdout;
     return until(what, holds, { ...this.#cluster.polling, intervalMs: POLL_INTERVAL_MS, explain });
-  }
-
-  #run([client, ...words]: Command): Promise<void> {
-    const { engines, socket, hosts } = this.#cluster;
-    const program =
-      client === "docker"
-        ? ["docker", `--host=unix://${localSockets(socket).docker}`]
-        : [process.execPath, join(BUILD, "src/cli/tsctl.cjs"), "-s", socket];
-    const [file, ...args] = engines.command(hosts[0]!, ["env", `--chdir=${this.#folder}`, ...program, ...words]);
-    const { promise, resolve, reject } = Promise.withResolvers<void>();
-    const env = engines.clientEnvironment(hosts[0]!.name);
-    execFile(file!, args, { env }, (error, stdout, stderr) =>
-      error ? reject(new Error(`${client} ${words.join(" ")} has failed:\n${stderr}${stdout}`)) : resolve(),
-    ).stdin!.end();
-    return promise;
   }
 }
