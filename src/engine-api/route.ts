@@ -14,6 +14,8 @@ export interface ApiCall {
   readonly connection?: object;
   /** Who calls, for the history; absent for requests that change nothing. */
   readonly author?: AuthorName | undefined;
+  /** Whether the caller has only read access, and so sees no values. */
+  readonly isReader?: boolean;
   /** Reads the body as JSON; undefined when it is empty. @throws ApiError when it is malformed, or longer than the server accepts */
   json(): Promise<unknown>;
   /** Aborted when the client has disconnected. */

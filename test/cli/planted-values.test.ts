@@ -1,22 +1,34 @@
-/** Plants a value in every variable, command and check of a project, and searches for it in what each command of tsctl prints. */
+/** Searches for planted values in all that tsctl, the APIs for weaker clients, the dashboard, notifications and the managers' log say. */
 
-import { writeFileSync } from "node:fs";
+import { once } from "node:events";
+import { globSync, readFileSync } from "node:fs";
+import { createServer, get } from "node:http";
+import type { AddressInfo } from "node:net";
 import { join } from "node:path";
-import test, { type ExecutionContext } from "ava";
+import { text } from "node:stream/consumers";
+import { createFileRegistry, type DescMethod, fromJson, type JsonObject, toBinary } from "@bufbuild/protobuf";
+import type { Client } from "@grpc/grpc-js";
+import test from "ava";
 import type { Command } from "commander";
-import { TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
-import { HistoryService } from "../../src/api/generated/tswarm/v1/history.js";
-import { systemClock } from "../../src/async/clock.js";
+import { until } from "../../scripts/fabric/poll.js";
+import { ControlService } from "../../src/api/generated/docker/swarmkit/v1/control.js";
+import { SecretSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { buildProgram } from "../../src/cli/program.js";
-import { viewerRevision, viewerService, viewerTask } from "../../src/model/secrets/viewer-forms.js";
-import { WITHOUT_HEARTBEATS } from "../manager/manager-group.js";
+import type { Role, Route } from "../../src/dashboard/protocol.js";
+import { VIEWS } from "../../src/dashboard/views/views.js";
+import { openEngineApi } from "../../src/engine-api/server/engine-api.js";
+import type { Access } from "../../src/engine-api/server/read-only.js";
+import { type Cluster, swarmRoutes } from "../../src/engine-api/swarm/routes.js";
+import { readDescriptors } from "../api/wire-table.js";
+import { serve } from "../dashboard/server/client.js";
+import { connectAs } from "../manager/client-identity.js";
 import { nodeId, TestCluster } from "../manager/test-cluster.js";
-import { temporaryDirectory } from "../temporary-directory.js";
+import { PROJECT } from "../sources.js";
+import { failWorker, plantedProject, WORKER } from "./planted-project.js";
 import { execute } from "./run.js";
-import { serveVolumes } from "./serve-volumes.js";
 
 /** The commands that ask for values. */
-const SHOWING = ["service inspect", "task inspect", "stack config", "config", "env get"];
+const SHOWING = ["service inspect", "task inspect", "stack config", "config", "env get", "config inspect"];
 
 /** These groups work on hosts, or on the files and programs of this machine, and the test has only a manager. */
 const OF_HOSTS =
@@ -25,51 +37,6 @@ const OF_HOSTS =
 const OF_PROGRAMS = /^(exec|cp|run|port-forward|task (top|exec|cp|run|port-forward))$|\blogs$/;
 /** These remove or stop what the other commands show, so they run last. */
 const ENDING = /\b(rm|down|kill|stop)$/;
-
-const IMAGE = `registry.test/app@sha256:${"a".repeat(64)}`;
-
-function composeFile(value: string): string {
-  const step = { command: ["migrate", `--key=${value}`], environment: { KEY: value } };
-  const web = {
-    image: IMAGE,
-    entrypoint: ["serve", value],
-    command: [value],
-    environment: { KEY: value },
-    healthcheck: { test: `KEY=${value} check` },
-    labels: { "com.tswarm.primary-check": `check ${value}` },
-    pre_start: [step],
-    post_start: [step],
-    pre_stop: [step],
-  };
-  const cache = { image: IMAGE, command: `--requirepass ${value}`, healthcheck: { test: ["CMD", "ping", value] } };
-  return JSON.stringify({ name: "shop", services: { web, cache } });
-}
-
-/** Deploys two releases, and leaves a third in the Compose file. */
-async function plantedProject(t: ExecutionContext) {
-  const cluster = await TestCluster.start(t, 1, { clock: systemClock, ...WITHOUT_HEARTBEATS });
-  serveVolumes(t, cluster, new Set());
-  cluster.agents[0]!.outcome = ({ jobIteration }) => (jobIteration ? TaskState.COMPLETE : TaskState.RUNNING);
-  const file = join(temporaryDirectory(t), "compose.yaml");
-  const tsctl = (...args: readonly string[]) => execute(args, { SWARM_SOCKET: cluster.socket, COMPOSE_FILE: file });
-  const succeed = async (line: string) => {
-    const { status, stdout, stderr } = await tsctl(...line.split(" "));
-    t.is(status, 0, `${line}: ${stderr}`);
-    t.notRegex(stdout + stderr, /planted/, line);
-    return stdout;
-  };
-  for (const value of ["planted1", "planted2"]) {
-    writeFileSync(file, composeFile(value));
-    await succeed("up --verify 0s --timeout 100s");
-    await cluster.manager.idle();
-  }
-  writeFileSync(file, composeFile("planted3"));
-  await succeed("env set KEY=planted4");
-  await succeed("service create -d --name worker --env KEY=planted5 -- /bin/work planted5");
-  await succeed("service update -d worker -- /bin/work planted6");
-  await cluster.manager.idle();
-  return { cluster, file, tsctl, succeed };
-}
 
 function* runnable(parent: Command, above: readonly string[] = []): Iterable<readonly [string, Command]> {
   for (const command of parent.commands) {
@@ -91,6 +58,7 @@ test("no command prints a planted value, except those that ask for it", async (t
     node: [nodeId(1)],
     network: ["shop_default"],
     variable: ["KEY"],
+    config: ["shop_page"],
   };
   const all = [...runnable(buildProgram(async () => undefined))]
     .filter(([path]) => !OF_HOSTS.test(path) && !OF_PROGRAMS.test(path))
@@ -125,6 +93,7 @@ test("no command prints a planted value, except those that ask for it", async (t
     }
   }
   t.deepEqual([...showing].sort(), SHOWING.toSorted());
+  t.notRegex(cluster.logged.join("\n"), /planted/);
 });
 
 test("a plan names each field whose hidden value changes", async (t) => {
@@ -138,18 +107,180 @@ test("a plan names each field whose hidden value changes", async (t) => {
   t.regex(await succeed("stack rollback --dry-run --to 1 shop"), /^ {2}args: changed$/m);
 });
 
-test("a viewer's objects and the managers' log have no planted value", async (t) => {
+/** These return what programs have printed, and would wait for the test's node, which has no logs. */
+const OF_LOGS = /\/SubscribeLogs$/;
+/** The last object that a watch gets. */
+const LAST = "the-last-network";
+
+/** Sends one request, of whose fields the method takes those that it has. @returns the bytes of all answers, and the error */
+function ask(client: Client, method: DescMethod, fields: JsonObject): Promise<string> {
+  const same = (bytes: Buffer): Buffer => bytes;
+  const stream = client.makeBidiStreamRequest(pathOf(method), same, same);
+  const request = fromJson(method.input, fields, { ignoreUnknownFields: true });
+  stream.end(Buffer.from(toBinary(method.input, request)));
+  let answers = "";
+  return new Promise((resolve) => {
+    stream.on("data", (bytes: Buffer) => {
+      answers += bytes.toString("latin1");
+      if (method.methodKind !== "unary" && answers.includes(LAST)) stream.cancel();
+    });
+    stream.on("error", ({ message }) => resolve(answers + message)).on("end", () => resolve(answers));
+  });
+}
+
+function pathOf({ parent, name }: DescMethod): string {
+  return `/${parent.typeName}/${name}`;
+}
+
+test("no RPC tells a read-only or a limited certificate a planted value", async (t) => {
   t.timeout(300_000);
   const { cluster } = await plantedProject(t);
-  const [services, tasks] = cluster.manager.store.view((read) => [read.all("service"), read.all("task")] as const);
-  const histories = await Promise.all(
-    services.map(({ id }) => cluster.call(HistoryService.listRevisions, { serviceId: id })),
+  const { store } = cluster.manager;
+  await cluster.createNetwork(LAST);
+  const methods = [...createFileRegistry(readDescriptors())]
+    .flatMap((type) => (type.kind === "service" ? type.methods : []))
+    .filter((method) => !OF_LOGS.test(pathOf(method)));
+  const kinds = ["service", "task", "config", "secret", "resource", "node", "network"];
+  const ofWatch = {
+    entries: kinds.flatMap((kind) => [1, 2, 4].map((action) => ({ kind, action }))),
+    resumeFrom: { index: store.oldestVersion },
+    includeOldObject: true,
+  };
+  const objects: readonly JsonObject[] = store.view((read) => [
+    { stack: "shop", project: "shop", clusterId: read.all("cluster")[0]!.id },
+    ...read.all("config").map(({ id }) => ({ configId: id })),
+    ...read
+      .all("resource")
+      .filter((one, at, all) => all.findIndex(({ kind }) => kind === one.kind) === at)
+      .map(({ id }) => ({ resourceId: id })),
+    ...read.all("task").map(({ id, serviceId, nodeId }) => ({ taskId: id, serviceId, nodeId })),
+  ]);
+  const requestsOf = (method: DescMethod): readonly JsonObject[] => {
+    if (method.name === "Watch") return [ofWatch];
+    const own = objects.map((fields) =>
+      Object.entries(fields).filter(([name]) => name in method.input.field && !method.input.field[name]!.oneof),
+    );
+    return [...new Set([[], ...own].map((fields) => JSON.stringify(Object.fromEntries(fields))))].map((one) =>
+      JSON.parse(one),
+    );
+  };
+  const showing = async (client: Client, asked: readonly DescMethod[]): Promise<readonly string[]> => {
+    const found: string[] = [];
+    for (const method of asked) {
+      const answers = await Promise.all(requestsOf(method).map((fields) => ask(client, method, fields)));
+      if (/planted/.test(answers.join())) found.push(method.name);
+    }
+    return found.sort();
+  };
+  const reads = methods.filter(({ name }) => /^(Get|List|Plan|Read)|^Watch$/.test(name));
+  t.deepEqual(await showing(await connectAs(t, cluster, "client"), reads), [
+    ...["GetConfig", "GetService", "GetTask", "ListConfigs", "ListRevisions", "ListServices", "ListTasks"],
+    ...["PlanRollback", "ReadVariables", "Watch"],
+  ]);
+  for (const kind of ["reader", "limited"] as const) {
+    t.deepEqual(await showing(await connectAs(t, cluster, kind), methods), [], kind);
+  }
+  t.notRegex(cluster.logged.join("\n"), /planted/);
+});
+
+test("no route of Docker's API for swarms tells a read-only client a planted value", async (t) => {
+  t.timeout(300_000);
+  const { cluster } = await plantedProject(t);
+  const logged: string[] = [];
+  const api = openEngineApi({
+    controlSocket: cluster.socket,
+    nodeSocket: join(cluster.dir, "no-daemon.sock"),
+    engineSocket: undefined,
+    log: (line) => logged.push(line),
+  });
+  t.teardown(() => api.close());
+  const ids = (path: string): readonly string[] => {
+    const kinds = ["service", "task", "config", "secret", "node", "network"] as const;
+    const kind = kinds.find((one) => path.startsWith(`/${one}s/`));
+    return kind ? cluster.manager.store.view((read) => read.all(kind)).map(({ id }) => id) : [""];
+  };
+  const routes = swarmRoutes({} as Cluster).filter(({ method, path }) => method === "GET" && !path.endsWith("/logs"));
+  const showing = async (access: Access): Promise<readonly string[]> => {
+    const socketPath = join(cluster.dir, `${access.length}.sock`);
+    await once(api.server.serve(() => access).listen(socketPath), "listening");
+    const found = new Set<string>();
+    for (const route of routes) {
+      for (const id of ids(route.path)) {
+        const path = `${route.path.replace(/\{.*\}/, id)}?since=1&until=${Math.ceil(Date.now() / 1000)}`;
+        const [response] = await once(get({ socketPath, path, agent: false }), "response");
+        // The data of a config is in base64.
+        if (/planted|cGxhbnRl/.test(await text(response))) found.add(route.path);
+      }
+    }
+    return [...found].sort();
+  };
+  // Full access comes first, so that a cache which the clients share would show.
+  const whole = ["/configs", "/configs/{id}", "/services", "/services/{id}", "/tasks", "/tasks/{id}"];
+  t.deepEqual(await showing("all"), whole);
+  t.deepEqual(await showing("read"), []);
+  t.deepEqual(await showing("read as task"), []);
+  t.notRegex(logged.join("\n"), /planted/);
+});
+
+/** Returns the tabs that the views tell apart. */
+function dashboardTabs(): readonly string[] {
+  const sources = globSync(join(PROJECT, "src/dashboard/views/**/*.ts")).map((file) => readFileSync(file, "utf8"));
+  return ["", ...new Set([...sources.join().matchAll(/(?:tab === |case )"([a-z-]+)"/g)].map(([, name]) => name!))];
+}
+
+test("the dashboard shows a planted value only to an operator who opens the settings", async (t) => {
+  t.timeout(300_000);
+  const { cluster } = await plantedProject(t);
+  const idsOf = (view: string): readonly string[] => {
+    const kind = (["service", "task", "node", "network"] as const).find((one) => one === view);
+    return kind ? cluster.manager.store.view((read) => read.all(kind)).map(({ id }) => id) : [""];
+  };
+  const tabs = dashboardTabs();
+  const routes = Object.keys(VIEWS).flatMap((view) =>
+    tabs.flatMap((tab): Route[] => [
+      ...idsOf(view).map((id) => ({ view, id, tab })),
+      ...(view === "services" ? [{ view, tab, stack: "shop" }] : []),
+    ]),
   );
-  const revisions = histories.flatMap((history) => history.revisions);
-  // The specification of a process is a payload of bytes.
-  const textOf = (objects: unknown): string =>
-    JSON.stringify(objects, (_, value) => (value?.type === "Buffer" ? Buffer.from(value.data).toString() : value));
-  for (const objects of [services, tasks, revisions]) t.regex(textOf(objects), /planted6/);
-  const seen = [services.map(viewerService), tasks.map(viewerTask), revisions.map(viewerRevision), cluster.logged];
-  t.notRegex(textOf(seen), /planted/);
+  const partsOf = (route: Route) => Object.keys(VIEWS[route.view!]!(route)).filter((name) => name !== "logs");
+  const distinct = new Map(routes.map((route) => [[route.view, route.id, partsOf(route)].join(), route]));
+  const showing = async (role: Role): Promise<readonly string[]> => {
+    const { client, logged } = await serve(t, cluster.socket, { session: { name: "ann", role } });
+    const found = new Set<string>();
+    for (const route of distinct.values()) {
+      const tab = await client.open(route);
+      await until(`${JSON.stringify(route)} is complete`, () =>
+        partsOf(route).every((name) => tab.of(name).length > 0),
+      );
+      tab.close();
+      if (/planted/.test(JSON.stringify(tab.messages))) found.add(`${route.view} ${route.tab}`);
+    }
+    t.deepEqual(logged, []);
+    return [...found].sort();
+  };
+  t.deepEqual(await Promise.all([showing("operator"), showing("viewer")]), [["service settings"], []]);
+});
+
+test("a notification quotes the error of a task without its planted values", async (t) => {
+  t.timeout(300_000);
+  const cluster = await TestCluster.start(t, 1);
+  const bodies: string[] = [];
+  const server = createServer(async (request, response) => {
+    bodies.push(await text(request));
+    response.end();
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.teardown(() => void server.close());
+  const data = Buffer.from(`http://127.0.0.1:${(server.address() as AddressInfo).port}/`);
+  await cluster.call(ControlService.createSecret, {
+    spec: SecretSpec.fromPartial({ annotations: { name: "url" }, data }),
+  });
+  for (const line of ["notify add hook --url-secret url", WORKER]) {
+    const { status, stderr } = await execute(line.split(" "), { SWARM_SOCKET: cluster.socket });
+    t.is(status, 0, stderr);
+  }
+  await failWorker(cluster);
+  await cluster.pass(120_000);
+  await until("the failure is sent", () => bodies.join().includes("cannot use (hidden)"));
+  t.notRegex([...bodies, ...cluster.logged].join("\n"), /planted/);
 });

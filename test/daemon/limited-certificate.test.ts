@@ -143,6 +143,16 @@ test("a limited certificate changes the images of its stack, and sees and change
   for (const [at, said] of (await Promise.all(reads.map((line) => pipeline(line)))).entries())
     t.notRegex(said, /SWMTKN|hunter2|bank_vault|db:/, reads[at]);
 
+  // tsctl's arguments are split at spaces here, so the check has tabs.
+  const check = "--health-interval 100ms --health-retries 1 --health-cmd echo\twrong\thunter3\t$KEY;false";
+  await admin(`service create -d --name ill --restart-condition none --env KEY=hunter2 ${check} -- /bin/sleep 1000`);
+  const failure = /task ill\.1 .* failed: .*status 1: \(hidden\)/;
+  await until("the check's output is logged", () => failure.test(leader.log));
+  const listed = await admin("service ps --no-trunc ill");
+  t.regex(listed, /\(hidden\)/);
+  t.notRegex(listed, /hunter/);
+  for (const { log } of hosts) t.notRegex(log, /hunter/);
+
   await admin("cluster client-certificate --revoke ci");
   await until("it is refused", async () => /was revoked/.test(await pipeline("service ls")));
 });

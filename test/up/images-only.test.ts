@@ -171,7 +171,7 @@ test("a setting that the Compose files change is refused until a full up has app
 });
 
 test("a value of the pipeline's own is named, is in the history, and fails --strict", async (t) => {
-  const { write, admin, pipeline, images } = await start(t);
+  const { write, up, admin, pipeline, images } = await start(t);
   write({ "compose.yaml": composeFile("2") });
   t.notRegex(await pipeline("--images-only --strict"), /warning/);
   write({ "compose.yaml": composeFile("3"), "web.env": "A=1\nCURRENCY=test" });
@@ -190,7 +190,8 @@ test("a value of the pipeline's own is named, is in the history, and fails --str
     /release 4 was deployed with --images-only, and so did not apply env CURRENCY of shop_web/,
   );
   t.regex(await admin("--format json stack history shop"), /"shop_web",\s*"fields":\s*\[\s*"env CURRENCY"/);
-  t.regex(await pipeline("--images-only", 0, { PASSWORD: "test" }), /skips this change .* env PASSWORD/);
+  t.regex(await admin(`${up} --images-only`, 0, { PASSWORD: "test" }), /skips this change .* env PASSWORD/);
+  t.notRegex(await pipeline("--images-only", 0, { PASSWORD: "test" }), /PASSWORD/, "it would confirm a guess");
 });
 
 test("an edited mounted file is refused, but a clone's permissions and its lack of private files are not", async (t) => {
@@ -248,7 +249,7 @@ secrets: { key: { file: key.txt }, token: { environment: TOKEN_OF_SECRET } }
 configs: { site: { content: one } }`;
 
 const EDITS: readonly (readonly [before: string, after: string, named: string, status?: number])[] = [
-  ["LEVEL: info", "LEVEL: debug", "env LEVEL of shop_web"],
+  ["LEVEL: info", "LEVEL: info, MORE: debug", "env MORE of shop_web"],
   ["command: migrate", "command: upgrade", "args of shop_migrate"],
   ["content: one", "content: two", "config /site.conf of shop_web"],
   ["[key, token]", "[key]", "secret /run/secrets/token of shop_web"],
@@ -268,9 +269,9 @@ test("a checkout without the private files finds each edit, and nothing else", a
   write({ "defaults.env": "A=0\n", "compose.yaml": RICH });
   await admin(`${up} --profile tools`);
   for (const name of Object.keys(PRIVATE)) rmSync(join(folder, name));
-  const named = async (file: string, status: number) => {
+  const named = async (file: string, status: number, client = pipeline) => {
     write({ "compose.yaml": file });
-    const output = await pipeline("--images-only --dry-run", status);
+    const output = await client("--images-only --dry-run", status);
     const lines =
       /(?:The Compose files change |skips this change in your files: |(?=cannot check your files))(cannot.*\n.*|.*?(?=\.?\n))/g;
     return [...output.matchAll(lines)].map(([, text]) => text);
@@ -278,6 +279,10 @@ test("a checkout without the private files finds each edit, and nothing else", a
   t.deepEqual(await named(RICH, 0), []);
   for (const [before, after, text, status = 1] of EDITS)
     t.deepEqual(await named(RICH.replace(before, after), status), [text]);
+  // Only full access sees a value, and so can tell that it was edited.
+  const edited = RICH.replace("LEVEL: info", "LEVEL: debug");
+  t.deepEqual(await named(edited, 1, (flags, status) => admin(`${up} ${flags}`, status)), ["env LEVEL of shop_web"]);
+  t.deepEqual(await named(edited, 0), []);
   t.regex(
     (await named(RICH.replace("command: migrate", "init: perhaps"), 0))[0]!,
     /^cannot check your files for changes other than images.*init/s,

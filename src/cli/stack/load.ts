@@ -7,9 +7,11 @@ import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.j
 import type { DeployedCheckout } from "../../api/generated/tswarm/v1/checkout.js";
 import type { ClusterImage } from "../../api/generated/tswarm/v1/cluster_images.js";
 import type { PlannedPins } from "../../api/generated/tswarm/v1/volume_pins.js";
+import { newlyHiddenPlaces } from "../../model/secrets/stored-values.js";
 import { APPLY_FLAG } from "../../model/stacks/ignored-by-docker.js";
 import { EMPTY_VOLUMES_FLAG } from "../../model/stacks/releases.js";
 import type { Connection } from "../../operations/connection.js";
+import { ClientError } from "../../operations/failure.js";
 import { previewImages } from "../../operations/image/service-writes.js";
 import { findByNames } from "../../operations/image/short-names.js";
 import { canMakeAttachable } from "../../operations/network-changes.js";
@@ -18,7 +20,7 @@ import type { PlanWarning } from "../../rollout/checks/check-volumes.js";
 import { runPlanChecks } from "../../rollout/checks/plan-checks.js";
 import { Refusal } from "../../rollout/checks/refusal.js";
 import { withHandovers } from "../../rollout/plan/handover-plan.js";
-import { type LiveObjects, readLiveObjects } from "../../rollout/plan/live-stack.js";
+import { type LiveObjects, nameOf, readLiveObjects } from "../../rollout/plan/live-stack.js";
 import { planDeployment, type StackPlan } from "../../rollout/plan/plan.js";
 import type { Stack } from "../../rollout/stack.js";
 import type { CheckoutContent } from "../../stacks/checkout/observe.js";
@@ -101,7 +103,20 @@ export async function readLiveStack(
 ): Promise<{ readonly stack: LoadedStack; readonly live: LiveObjects }> {
   const live = loaded.takeLive?.() ?? (await readLiveObjects(connection, loaded));
   if (!loaded.basedOn) checkMeaning(loaded, live.services);
-  return { stack: loaded.basedOn?.(live.services) ?? loaded, live };
+  const stack = loaded.basedOn?.(live.services) ?? loaded;
+  checkComparable(stack, live);
+  return { stack, live };
+}
+
+/** A plan would show each hidden value as a change. @throws ClientError */
+function checkComparable({ services }: LoadedStack, live: LiveObjects): void {
+  for (const wanted of services) {
+    const running = live.services.find((one) => nameOf(one) === nameOf(wanted))?.spec;
+    if (!running || newlyHiddenPlaces(running, wanted.spec).length === 0) continue;
+    throw new ClientError(
+      `nothing was changed: tsctl cannot compare your files with service ${nameOf(wanted)}, because only a client with full access sees its environment values and arguments; to deploy the new images and nothing else, add --images-only`,
+    );
+  }
 }
 
 /** Compares the checkout with the deployed one. The returned stack keeps the objects read for that. @throws ClientError */

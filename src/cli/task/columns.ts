@@ -7,6 +7,7 @@ import { answerText, fails, storedResults } from "../../model/ingress/check-resu
 import { EVICTED_LABEL, errorOf } from "../../model/labels/task-label.js";
 import { isSuperseded, readinessOf } from "../../model/readiness/readiness.js";
 import { usesReadiness } from "../../model/readiness/readiness-checks.js";
+import { taskWithSafeError } from "../../model/secrets/viewer-forms.js";
 import { remarkOf } from "../../model/status/task-facts.js";
 import { isWanted } from "../../model/task-states.js";
 import { containerOf } from "../../model/workload.js";
@@ -206,7 +207,7 @@ function taskPorts(task: Task): string[] {
 export function taskError(task: Task): string {
   const { status, annotations, desiredState } = task;
   const state = status?.state ?? TaskState.NEW;
-  const error = errorOf(task);
+  const error = errorOf(taskWithSafeError(task));
   if (error) return error;
   const evicted = annotations?.labels[EVICTED_LABEL];
   if (evicted) return evicted;

@@ -7,7 +7,7 @@ import { readWorkload } from "../../model/workload.js";
 import type { Connection } from "../../operations/connection.js";
 import { ClientError } from "../../operations/failure.js";
 import { listConfigs, listNetworks } from "../../operations/objects.js";
-import { nameOf } from "../../rollout/plan/live-stack.js";
+import { nameOf, withKnownData } from "../../rollout/plan/live-stack.js";
 import { STACK_LABEL, type Stack } from "../../rollout/stack.js";
 import { variablesOf } from "../../stacks/checkout/observe-variables.js";
 import { readPartially, withoutValues } from "../../stacks/deploy/partial-checkout.js";
@@ -89,14 +89,15 @@ async function findOtherChanges(
     listConfigs(connection, { labels: { [STACK_LABEL]: project.name } }),
   ]);
   const names = services.flatMap(({ spec }) => readWorkload(spec?.task).settings.env.map((one) => one.split("=")[0]!));
-  const compare = (request: ComposeProject): readonly UnappliedSettings[] => {
+  const compare = async (request: ComposeProject): Promise<readonly UnappliedSettings[]> => {
     const readings = readPartially(request, services.flatMap(variablesOf), [...new Set(names)]);
-    return unappliedSettings(readings, { services, networks, configs }, chosen);
+    const running = { services, networks, configs: await withKnownData(connection, configs, readings[0]) };
+    return unappliedSettings(readings, running, chosen);
   };
-  const differences = compare(project);
+  const differences = await compare(project);
   // Another set of Compose files may be the cause of any difference.
   const mayBeEdited = hasSameFiles && differences.length > 0;
-  const settings = mayBeEdited ? editedSettings(differences, compare(withoutValues(project))) : [];
+  const settings = mayBeEdited ? editedSettings(differences, await compare(withoutValues(project))) : [];
   const compared = services.filter((one) => chosen?.includes(nameOf(one)) ?? true);
   const running = new Map(compared.map((one) => [nameOf(one), one.spec?.task]));
   return { differences, settings, files: await findEditedFiles(invocation, connection, project, running) };

@@ -265,7 +265,8 @@ function begin(session: ClientHttp2Session, path: string, timeoutMs?: number, au
       ":path": path,
       "content-type": "application/grpc",
       te: "trailers",
-      "user-agent": "tsctl",
+      // COMPAT(0.7.0): managers recognize its tsctl by the plain name.
+      "user-agent": "tsctl/2",
       ...(timeoutMs === undefined ? {} : { "grpc-timeout": `${Math.min(timeoutMs, 99_999_999)}m` }),
       ...(author === undefined ? {} : { [AUTHOR_KEY]: author }),
     });

@@ -46,7 +46,7 @@ const SERVERS: Readonly<Record<Listener["kind"], () => Server>> = {
   unix: () => api.server.serve(checkLocalAccess, undefined, identifyLocal),
   tcp: () => api.server.serveClients(api.clients({ server: tls!, units: { ...CLIENT_UNIT, limited: LIMITED_UNIT } })),
   task: () => api.server.serve(() => "all", undefined, identifyTask),
-  "reading task": () => api.server.serve(() => "read", READING_TASK),
+  "reading task": () => api.server.serve(() => "read as task", READING_TASK),
 };
 
 const servers = new Map<Listener["kind"], Server>();

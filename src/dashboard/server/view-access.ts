@@ -13,69 +13,56 @@ import { TaskTrafficService } from "../../api/generated/tswarm/v1/task_traffic.j
 import { UsageHistoryService } from "../../api/generated/tswarm/v1/usage.js";
 import { VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
-import {
-  viewerCluster,
-  viewerConfig,
-  viewerMove,
-  viewerPins,
-  viewerRevision,
-  viewerService,
-  viewerTask,
-  viewerVolume,
-} from "../../model/secrets/viewer-forms.js";
+import { HIDDEN_ANSWERS, type HiddenAnswer, hiddenAnswer } from "../../model/secrets/hidden-answers.js";
 import type { Connection } from "../../operations/connection.js";
 import type { Role } from "../protocol.js";
 import { viewerEvent } from "./hidden-values.js";
 
-type Filter = (response: unknown) => unknown;
+const READS: ReadonlySet<string> = new Set(
+  [
+    ControlService.listNodes,
+    ControlService.getNode,
+    ControlService.listNetworks,
+    ControlService.getNetwork,
+    ControlService.listServices,
+    ControlService.getService,
+    ControlService.listServiceStatuses,
+    ControlService.listTasks,
+    ControlService.getTask,
+    ControlService.listConfigs,
+    ControlService.getConfig,
+    ControlService.listClusters,
+    HistoryService.events,
+    HistoryService.listRevisions,
+    LogsService.subscribeLogs,
+    ReleasesService.list,
+    // The list has names, authors and times. No view may read the values, whatever the role.
+    ProjectVariablesService.listVariables,
+    FailureLogsService.get,
+    VolumeAccessService.list,
+    VolumePinsService.listPins,
+    VolumePinsService.getMove,
+    TaskAccessService.usage,
+    TaskTrafficService.sample,
+    UsageHistoryService.get,
+    InspectorService.observe,
+    InspectorService.traffic,
+    NodeMembersService.view,
+    LocalManagerService.status,
+  ].map(({ path }) => path),
+);
 
-/** Allows a method. @param forViewer returns what a viewer sees of a response */
-function read<Response>(
-  { path }: { readonly path: string; readonly responseDeserialize: (bytes: Buffer) => Response },
-  forViewer: (response: Response) => NoInfer<Response> = (response) => response,
-): readonly [string, Filter] {
-  return [path, forViewer as Filter];
-}
-
-const READS: ReadonlyMap<string, Filter> = new Map([
-  read(ControlService.listNodes),
-  read(ControlService.getNode),
-  read(ControlService.listNetworks),
-  read(ControlService.getNetwork),
-  read(ControlService.listServices, ({ services }) => ({ services: services.map(viewerService) })),
-  read(ControlService.getService, ({ service }) => ({ service: service && viewerService(service) })),
-  read(ControlService.listServiceStatuses),
-  read(ControlService.listTasks, ({ tasks }) => ({ tasks: tasks.map(viewerTask) })),
-  read(ControlService.getTask, ({ task }) => ({ task: task && viewerTask(task) })),
-  read(ControlService.listConfigs, ({ configs }) => ({ configs: configs.map(viewerConfig) })),
-  read(ControlService.getConfig, ({ config }) => ({ config: config && viewerConfig(config) })),
-  read(ControlService.listClusters, ({ clusters }) => ({ clusters: clusters.map(viewerCluster) })),
-  read(HistoryService.events, (response) => ({ ...response, events: response.events.map(viewerEvent) })),
-  read(HistoryService.listRevisions, ({ revisions }) => ({ revisions: revisions.map(viewerRevision) })),
-  // Docker's nodes attach the environment variables that `--log-opt env` names.
-  read(LogsService.subscribeLogs, ({ messages }) => ({ messages: messages.map((line) => ({ ...line, attrs: [] })) })),
-  read(ReleasesService.list),
-  // The list has names, authors and times. No view may read the values, whatever the role.
-  read(ProjectVariablesService.listVariables),
-  read(FailureLogsService.get),
-  read(VolumeAccessService.list, (response) => ({ ...response, volumes: response.volumes.map(viewerVolume) })),
-  read(VolumePinsService.listPins, viewerPins),
-  read(VolumePinsService.getMove, (response) => ({ ...response, move: response.move && viewerMove(response.move) })),
-  read(TaskAccessService.usage),
-  read(TaskTrafficService.sample),
-  read(UsageHistoryService.get),
-  read(InspectorService.observe),
-  read(InspectorService.traffic),
-  read(NodeMembersService.view),
-  read(LocalManagerService.status),
+const VIEWER_ANSWERS: ReadonlyMap<string, HiddenAnswer> = new Map([
+  ...HIDDEN_ANSWERS,
+  hiddenAnswer(HistoryService.events, (response) => ({ ...response, events: response.events.map(viewerEvent) })),
 ]);
 
 /** Returns the connection for views. It only reads, whatever the role. */
 export function viewConnection(connection: Connection, role: Role): Connection {
   const filterOf = <Response>(path: string): ((response: Response) => Response) => {
-    const filter = READS.get(path);
-    if (!filter) throw new Error(`views may not call ${path}`);
-    return (response) => (role === "viewer" ? (filter(response) as Response) : response);
+    if (!READS.has(path)) throw new Error(`views may not call ${path}`);
+    const rule = role === "viewer" ? VIEWER_ANSWERS.get(path) : undefined;
+    return (response) => (rule ? (rule.hide(response) as Response) : response);
   };
   return {
     address: connection.address,

@@ -12,6 +12,7 @@ import { EVICTED_LABEL, errorOf } from "../../model/labels/task-label.js";
 import { bareAddress } from "../../model/network/address.js";
 import { isSuperseded, readinessOf } from "../../model/readiness/readiness.js";
 import { withoutArguments } from "../../model/secrets/hidden-arguments.js";
+import { taskWithSafeError } from "../../model/secrets/viewer-forms.js";
 import { withoutTaskName } from "../../model/status/task-failure.js";
 import { hasEnded, isWanted, stateOf } from "../../model/task-states.js";
 import { capital, formatEnum } from "../../model/text/format.js";
@@ -101,7 +102,7 @@ function reasonOf(snapshot: ClusterSnapshot, task: Task): string {
   const note = currentPortNote(snapshot, task) ? task.status!.message : whyHeldBack(task);
   const failed = currentResults(snapshot, task).find(fails);
   const answer = failed ? `the task ${answerText(failed)}` : "";
-  return withoutTaskName(errorOf(task)) || task.annotations?.labels[EVICTED_LABEL] || note || answer;
+  return withoutTaskName(errorOf(taskWithSafeError(task))) || task.annotations?.labels[EVICTED_LABEL] || note || answer;
 }
 
 export function taskRow(snapshot: ClusterSnapshot, task: Task): TaskRow {

@@ -1,7 +1,7 @@
 /** Adds to a snapshot the state of backups. */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
-import type { BackupOverview, BackupStatus } from "../../api/generated/tswarm/v1/backups.js";
+import type { BackupOverview, BackupRun, BackupStatus } from "../../api/generated/tswarm/v1/backups.js";
 import { HIDDEN } from "../../model/secrets/hidden-values.js";
 import { splitOutput } from "../../model/status/program-output.js";
 import { readWorkload } from "../../model/workload.js";
@@ -34,11 +34,22 @@ export function viewerBackupError(error: string): string {
   return text.replace(LOCATION, HIDDEN) + (output === undefined ? "" : `: ${HIDDEN}`);
 }
 
+export function viewerBackupRun(run: BackupRun | undefined): BackupRun | undefined {
+  if (!run) return undefined;
+  const { command, error, warnings } = run;
+  return {
+    ...run,
+    command: command.map(() => HIDDEN),
+    error: viewerBackupError(error),
+    warnings: warnings.map(viewerBackupError),
+  };
+}
+
 function viewerStatus({ run, checks, ...status }: BackupStatus): BackupStatus {
   const damage = checks?.damage;
   return {
     ...status,
-    run: run && { ...run, error: viewerBackupError(run.error), warnings: run.warnings.map(viewerBackupError) },
+    run: viewerBackupRun(run),
     checks: checks && {
       ...checks,
       damage: damage && { ...damage, cause: viewerBackupError(damage.cause), remedy: viewerBackupError(damage.remedy) },

@@ -15,7 +15,8 @@ import { ConcurrencyLimiter } from "./concurrency-limiter.js";
 import { ConnectionLimiter, rawError } from "./connection-limiter.js";
 import { type EngineProxy, refuseLoop } from "./engine-proxy.js";
 import type { Ping } from "./ping.js";
-import { type AccessCheck, mayRead } from "./read-only.js";
+import { type Access, type AccessCheck, mayRead } from "./read-only.js";
+import { engineFilter, engineReply } from "./reader-replies.js";
 import { writeError, writeReply } from "./reply-writer.js";
 import { RequestBody } from "./request-body.js";
 import { parseTarget, Router, type Target } from "./router.js";
@@ -164,9 +165,9 @@ export class ApiServer {
       refuseLoop(request.headers);
       const access = await guard.checkAccess(socket);
       const { path } = parseTarget(request.url ?? "/");
-      if (access === "read" && !mayRead(request.method, path, request.url)) throw new ApiError(403, guard.refusal);
+      if (access !== "all" && !mayRead(request.method, path, request.url)) throw new ApiError(403, guard.refusal);
       request.url = await withContainerId(this.#options.engine, request.url ?? "/");
-      await this.#route(request, response, parseTarget(request.url), body, client, guard);
+      await this.#route(request, response, parseTarget(request.url), body, client, guard, access);
     } catch (error) {
       if (!(error instanceof ApiError) && !client.isDisconnected) this.#options.log(`Engine API: ${stackOf(error)}`);
       if (!request.complete && !response.headersSent) lingeringClose(request, response);
@@ -181,8 +182,12 @@ export class ApiServer {
     body: RequestBody,
     client: DisconnectSignal,
     guard: Guard,
+    access: Access,
   ): Promise<void> {
-    const { method = "GET" } = request;
+    const { method = "GET", url = "/" } = request;
+    const { engine } = this.#options;
+    const isReader = access !== "all";
+    const hide = isReader ? engineFilter(target.path, access === "read as task") : undefined;
     if (target.path === "/_ping") return this.#options.ping.answer(method, response);
     const match = this.#router.find(method, target.path);
     if (match) {
@@ -190,13 +195,15 @@ export class ApiServer {
       const author = isRecorded ? this.#authorOf(request.socket, guard) : undefined;
       // The body is read first, so that a slow sender does not occupy one of the concurrency slots.
       if (method !== "GET") await body.text();
-      const call = serverCall(request, target, match.params, body, client, await author);
+      const call = serverCall(request, target, match.params, body, client, { author: await author, isReader });
       const limiter = method === "GET" ? this.#reads : this.#writes;
       const reply = await limiter.run(() => match.route.handle(call));
       if (client.isDisconnected) return;
-      if (reply !== TO_ENGINE) return writeReply(response, reply, this.#budget);
+      if (reply !== TO_ENGINE) return writeReply(response, hide?.(reply) ?? reply, this.#budget);
     } else if (CLUSTER_PATHS.test(target.path)) throw new ApiError(404, "page not found");
-    await this.#options.engine.forward(request, response, body);
+    if (!hide) return engine.forward(request, response, body);
+    const reply = await this.#reads.run(() => engineReply(engine, target.path, { method, url, signal: client.signal }));
+    return writeReply(response, hide(reply), this.#budget);
   }
 
   /** Identifies a client once for each connection. A change is not refused because its author is unknown. */
@@ -223,7 +230,7 @@ export class ApiServer {
         response.once("finish", () => socket.end());
         return await this.#answer(request, response, guard);
       }
-      if ((await guard.checkAccess(request.socket)) === "read") throw new ApiError(403, guard.refusal);
+      if ((await guard.checkAccess(request.socket)) !== "all") throw new ApiError(403, guard.refusal);
       request.url = await withContainerId(this.#options.engine, request.url ?? "/");
       await this.#options.engine.upgrade(request, socket, head);
     } catch (error) {

@@ -1,8 +1,8 @@
 /** The access levels of callers, and the requests that are permitted with read-only access. */
 import type { Socket } from "node:net";
 
-/** The access level of a caller: full or read-only. */
-export type Access = "all" | "read";
+/** The access level of a caller. A task that may only read still sees the environments of containers, which nginx-proxy needs. */
+export type Access = "all" | "read" | "read as task";
 
 /** Determines what the peer of a connection may do. @throws ApiError when it may not call at all */
 export type AccessCheck = (socket: Socket) => Promise<Access> | Access;

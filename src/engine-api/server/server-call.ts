@@ -25,7 +25,7 @@ export function serverCall(
   params: ServerCall["params"],
   body: RequestBody,
   client: DisconnectSignal,
-  author?: ApiCall["author"],
+  { author, isReader }: Pick<ApiCall, "author" | "isReader"> = {},
 ): ServerCall {
   return {
     method,
@@ -36,6 +36,7 @@ export function serverCall(
     headers,
     connection: socket,
     author,
+    isReader,
     json: () => body.json(),
     text: () => body.text(),
     get signal() {

@@ -2,6 +2,7 @@ import { withAuthor } from "../../operations/author.js";
 import type { Connection } from "../../operations/connection.js";
 import type { ApiCall, ApiReply, Route } from "../route.js";
 import { toApiError } from "./api-errors.js";
+import { withHiddenValues } from "./reader-connection.js";
 
 /** The connections that handlers use. */
 export interface Cluster {
@@ -27,13 +28,16 @@ export function routesOf(cluster: Cluster, handlers: Handlers): Route[] {
       path,
       async handle(call) {
         try {
-          const { author } = call;
-          const own = author && { ...cluster, manager: () => withAuthor(cluster.manager(), author) };
-          return await handle(own ?? cluster, call);
+          return await handle(clusterFor(cluster, call), call);
         } catch (error) {
           throw await toApiError(error, () => cluster.node());
         }
       },
     };
   });
+}
+
+function clusterFor(cluster: Cluster, { author, isReader }: ApiCall): Cluster {
+  if (isReader) return { ...cluster, manager: () => withHiddenValues(cluster.manager()) };
+  return author ? { ...cluster, manager: () => withAuthor(cluster.manager(), author) } : cluster;
 }

@@ -3,7 +3,10 @@
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceWriteResponse } from "../../api/generated/tswarm/v1/service_images.js";
 import { SSH_PORT_TAKEN_LABEL } from "../../model/ports/ssh-port.js";
+import { HIDDEN } from "../../model/secrets/hidden-values.js";
+import { newlyHiddenPlaces } from "../../model/secrets/stored-values.js";
 import { withStoredForm } from "../../model/task-meaning.js";
+import { invalidArgument } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import { requireLevel } from "../cluster-level.js";
 import { dockerManagers } from "../docker-guards/docker-managers.js";
@@ -27,6 +30,7 @@ const changeOf = ({ path, spec, stored, context }: ServiceWrite) => ({
 });
 
 const CORE_STEPS: readonly AdmissionStep[] = [
+  { paths: WRITTEN, check: refuseHiddenValues },
   {
     paths: WRITTEN,
     check: ({ spec, stored, context }) =>
@@ -52,6 +56,15 @@ const CORE_STEPS: readonly AdmissionStep[] = [
   },
   { paths: WRITTEN, prepare: async ({ spec, stored }) => ({ spec: withStoredCredentials(spec, stored) }) },
 ];
+
+/** Such a specification was read without full access. The values of a limited certificate's own writes are back in their places by now. @throws StatusError */
+function refuseHiddenValues({ spec, stored }: ServiceWrite): void {
+  const places = newlyHiddenPlaces(spec, stored?.spec);
+  if (places.length === 0) return;
+  throw invalidArgument(
+    `service ${spec.annotations?.name} would get the word ${HIDDEN} as its ${places.join(", ")}; a client without full access sees that word in place of a value; give the real value, or read the service again with full access`,
+  );
+}
 
 /** What a service has already stays, so that it can always be scaled and rolled back. @throws StatusError */
 function checkNewSettings({ spec, stored, context }: ServiceWrite, read: StoreReader): void {

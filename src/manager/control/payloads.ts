@@ -129,7 +129,7 @@ export class Payloads<K extends "secret" | "config"> {
 
 /** Implements `Planner.CompareSecret`. @throws StatusError (INVALID_ARGUMENT, NOT_FOUND) */
 export function compareSecret({ secretId, data }: CompareSecretRequest, read: StoreReader): CompareSecretResponse {
-  const spec = read.get("secret", checkId("secret", secretId))?.spec;
+  const spec = (read.get("secret", checkId("secret", secretId)) ?? read.get("config", secretId))?.spec;
   if (!spec) throw notFound(`secret ${secretId} not found`);
   return { equal: isSameData(data, spec.data) };
 }

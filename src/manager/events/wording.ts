@@ -59,10 +59,7 @@ export function scrubbed(
   const { secrets } = readWorkload(task).settings;
   const data = secrets.flatMap(({ secretId }) => read.get("secret", secretId)?.spec?.data ?? []);
   const texts = data.filter(({ length }) => length <= MAX_HIDDEN_BYTES).map((bytes) => bytes.toString().trim());
-  return clipped(
-    withoutValues(error, task, serviceName, [...more, ...texts, ...Object.values(task?.logDriver?.options ?? {})]),
-    length,
-  );
+  return clipped(withoutValues(error, task, serviceName, [...more, ...texts]), length);
 }
 
 /** Returns how messages name a node. */

@@ -1,32 +1,19 @@
-/** Reader services answer client certificates that may only read: such clients change nothing, and see no join tokens. */
+/** Reader services answer client certificates that may only read. What they may see is decided in hiding-host.ts. */
 
 import type { ServiceDefinition, UntypedServiceImplementation } from "@grpc/grpc-js";
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
-import type { Cluster } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { permissionDenied } from "../../rpc/status-error.js";
 import { NODE_READS } from "../access/node-calls.js";
 import { refusing } from "./phase.js";
 
 const READ_ONLY = permissionDenied("this client certificate is read-only");
 
-type Answer = (error: object | null, response?: object, trailer?: unknown) => void;
-type Handler = (call: unknown, answer: Answer) => void;
-
 /**
  * Creates the Control API for read-only clients.
  * @param reads the methods of the Control API that change nothing
  */
 export function readerControl(reads: UntypedServiceImplementation): UntypedServiceImplementation {
-  return {
-    ...refusing(ControlService, READ_ONLY),
-    ...reads,
-    getCluster: mapResponse(reads.getCluster, ({ cluster }: { readonly cluster: Cluster | undefined }) => ({
-      cluster: cluster && withoutTokens(cluster),
-    })),
-    listClusters: mapResponse(reads.listClusters, ({ clusters }: { readonly clusters: readonly Cluster[] }) => ({
-      clusters: clusters.map(withoutTokens),
-    })),
-  };
+  return { ...refusing(ControlService, READ_ONLY), ...reads };
 }
 
 /**
@@ -45,16 +32,4 @@ export function readerCalls(
 
 export function refusedToReaders(definition: ServiceDefinition): UntypedServiceImplementation {
   return refusing(definition, READ_ONLY);
-}
-
-function mapResponse<Response>(handler: unknown, show: (response: Response) => object) {
-  const wrapped: Handler = (call, answer) =>
-    (handler as Handler)(call, (error, response, trailer) =>
-      answer(error, response && show(response as Response), trailer),
-    );
-  return wrapped as unknown as UntypedServiceImplementation[string];
-}
-
-export function withoutTokens(cluster: Cluster): Cluster {
-  return { ...cluster, rootCa: cluster.rootCa && { ...cluster.rootCa, joinTokens: undefined } };
 }

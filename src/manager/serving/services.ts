@@ -33,11 +33,11 @@ import { healthService } from "../health.js";
 import { allRpcs } from "../leadership/core-rpcs.js";
 import { LINK_SERVICE } from "../link/link-service.js";
 import { callBatches } from "./call-batches.js";
+import { hidingHost } from "./hiding-host.js";
 import { type LeaderRetryHooks, withLeaderRetry } from "./leader-retry.js";
 import { limitedHost } from "./limited/limited-host.js";
 import { type LocalManagerHost, localManagerService } from "./local-manager-service.js";
 import { type Phase, refusalOf, refusing } from "./phase.js";
-import { readerHost } from "./reader-host.js";
 import { readerCalls, readerControl, refusedToReaders } from "./reader-services.js";
 import type { ServedMember } from "./served-member.js";
 import { withSwarmctlCalls } from "./swarmctl-calls.js";
@@ -118,7 +118,7 @@ export class Services {
    */
   addForClients(host: ServiceHost, isReader: boolean): void {
     const manager = this.#manager;
-    const server = isReader ? readerHost(host) : host;
+    const server = isReader ? hidingHost(host, () => manager.member?.store) : host;
     const serve = (definition: ServiceDefinition, pick: HandlerPicker): RawService =>
       add(server, this.#waiting(this.#service(definition, pick, this.#own)));
     serve(ControlService, (member) => (isReader ? readerControl(member.reads) : controlHere(member)));
@@ -136,10 +136,8 @@ export class Services {
   /** Adds the services for certificates that may only deploy images. */
   addForLimitedClients(server: ServiceHost): void {
     const manager = this.#manager;
-    this.addForClients(
-      limitedHost(server, () => manager.member?.store, manager.features, manager.log),
-      false,
-    );
+    const store = () => manager.member?.store;
+    this.addForClients(limitedHost(hidingHost(server, store), store, manager.features, manager.log), false);
   }
 
   /** Adds the services for nodes and other managers. The server has checked each caller's rights before a call gets here. */

@@ -1,5 +1,5 @@
 /**
- * The forms of the cluster's objects for the dashboard's viewers, for limited certificates and for plans: without the values that may be passwords.
+ * The forms of the cluster's objects for the dashboard's viewers, for clients without full access and for plans: without the values that may be passwords.
  * Names stay, so that one can see that there is a value. This module is pure.
  */
 
@@ -21,8 +21,8 @@ import { withHiddenError } from "../status/task-report.js";
 import { readUpdate, withUpdate } from "../status/update-report.js";
 import { volumeKind } from "../volumes/volume-use.js";
 import { processRuntime, readWorkload } from "../workload.js";
-import { checkWithoutArguments, scriptWithoutArguments, withoutArguments } from "./hidden-arguments.js";
-import { errorWithoutValues, HIDDEN, stepValues, withoutValues } from "./hidden-values.js";
+import { argumentsAfter, checkWithoutArguments, scriptWithoutArguments, withoutArguments } from "./hidden-arguments.js";
+import { errorWithOptions, errorWithoutValues, HIDDEN, stepValues, withoutValues } from "./hidden-values.js";
 
 type Values = Readonly<Record<string, string>>;
 
@@ -33,27 +33,40 @@ const services = new WeakMap<Service, Service>();
 const tasks = new WeakMap<Task, Task>();
 
 export function viewerService(service: Service): Service {
-  const { spec, previousSpec, updateStatus } = service;
-  const cleaned = (text: string) =>
-    [spec, previousSpec].reduce((rest, one) => viewerError(rest, one?.task, spec?.annotations, stepValues(one)), text);
+  const { spec, previousSpec } = service;
   return getOrAdd(services, service, () => ({
-    ...service,
+    ...serviceWithSafeError(service),
     spec: spec && viewerSpec(spec),
     previousSpec: previousSpec && viewerSpec(previousSpec),
-    updateStatus: updateStatus && withUpdate(updateStatus, readUpdate(updateStatus), { quote: cleaned }),
   }));
 }
 
 export function viewerTask(task: Task): Task {
-  // The cluster's default log driver is in the task, but not in its specification.
-  const err = () => errorWithoutValues(task, [task.logDriver, task.spec?.logDriver].flatMap(optionsOf));
   return getOrAdd(tasks, task, () => ({
     ...task,
+    status: task.status && withHiddenError(task.status, errorWithoutValues(task)),
     spec: task.spec && viewerTaskSpec(task.spec),
     serviceAnnotations: viewerAnnotations(task.serviceAnnotations),
     logDriver: viewerDriver(task.logDriver),
-    status: task.status && withHiddenError(task.status, err()),
   }));
+}
+
+/** Hides the values in the error that the status of the update quotes. */
+export function serviceWithSafeError(service: Service): Service {
+  const { spec, previousSpec, updateStatus } = service;
+  if (!updateStatus) return service;
+  const quote = (text: string): string =>
+    [spec, previousSpec].reduce(
+      (rest, one) => rest && withoutValues(rest, one?.task, spec?.annotations?.name, stepValues(one)),
+      text,
+    );
+  return { ...service, updateStatus: withUpdate(updateStatus, readUpdate(updateStatus), { quote }) };
+}
+
+/** Hides environment values and arguments in a task's error, for lists and for the progress of a wait. */
+export function taskWithSafeError(task: Task): Task {
+  const error = errorWithOptions(task);
+  return task.status && error !== task.status.err ? { ...task, status: withHiddenError(task.status, error) } : task;
 }
 
 export function viewerSpec(spec: ServiceSpec): ServiceSpec {
@@ -117,13 +130,6 @@ export function viewerSchedule(status: ScheduleStatus): ScheduleStatus {
   return { ...status, active: status.active.map((run) => ({ ...run, reason: "" })) };
 }
 
-/** Hides what a task has from the cluster's settings, for somebody who may see its service whole. */
-export function withoutDefaults(task: Task): Task {
-  if (task.spec?.logDriver || !task.logDriver) return task;
-  const err = withoutValues(task.status?.err ?? "", undefined, "", optionsOf(task.logDriver));
-  return { ...task, logDriver: viewerDriver(task.logDriver), status: task.status && withHiddenError(task.status, err) };
-}
-
 export function viewerRevision(revision: Revision): Revision {
   return { ...revision, spec: revision.spec && viewerSpec(revision.spec), changes: revision.changes.map(viewerChange) };
 }
@@ -131,20 +137,6 @@ export function viewerRevision(revision: Revision): Revision {
 export function viewerChange(change: FieldChange): FieldChange {
   const { field, before, after } = change;
   return PRIVATE_FIELD.test(field) ? { ...change, before: before && HIDDEN, after: after && HIDDEN } : change;
-}
-
-/** An engine quotes the options of a mount or a log driver that fails, and a health check may print a variable. */
-function viewerError(
-  text: string,
-  spec: TaskSpec | undefined,
-  service: Annotations | undefined,
-  more: readonly string[],
-): string {
-  return text === "" ? text : withoutValues(text, spec, service?.name, [...more, ...optionsOf(spec?.logDriver)]);
-}
-
-function optionsOf(driver: Driver | undefined): readonly string[] {
-  return Object.values(driver?.options ?? {});
 }
 
 function viewerTaskSpec(spec: TaskSpec): TaskSpec {
@@ -155,8 +147,7 @@ function viewerRuntime(spec: TaskSpec): TaskSpec["runtime"] {
   const workload = readWorkload(spec);
   if (workload.kind === "container") {
     const { command, args, labels } = workload.spec;
-    // After an entrypoint, the first word is an argument too.
-    const shownArgs = command.length > 0 && args.length > 0 ? [HIDDEN] : withoutArguments(args);
+    const shownArgs = argumentsAfter(command, args);
     return {
       $case: "container",
       value: { ...viewerSettings(workload.spec), args: shownArgs, labels: viewerContainerLabels(labels) },
@@ -175,9 +166,14 @@ function viewerSettings<Spec extends Pick<ContainerSpec, "command" | "env" | "he
     ...spec,
     command: withoutArguments(spec.command),
     healthcheck: spec.healthcheck && { ...spec.healthcheck, test: checkWithoutArguments(spec.healthcheck.test) },
-    env: spec.env.map((text) => text.replace(/=.*/s, `=${HIDDEN}`)),
+    env: spec.env.map(viewerVariable),
     mounts: spec.mounts.map(viewerMount),
   };
+}
+
+/** @param entry such as "KEY=value" */
+export function viewerVariable(entry: string): string {
+  return entry.replace(/=.*/s, `=${HIDDEN}`);
 }
 
 function viewerMount(mount: Mount): Mount {
@@ -212,7 +208,7 @@ export function viewerLabels(labels: Values): Values {
   return { ...shown, ...Object.fromEntries([...commands, ...headers].map((key) => [key, HIDDEN])) };
 }
 
-function viewerContainerLabels(labels: Values): Values {
+export function viewerContainerLabels(labels: Values): Values {
   const shown = (name: string, text: string): string => {
     if (isHookLabel(name)) return writeHooks(readableHooks(text).map(viewerCommand));
     return name === PRIMARY_CHECK_LABEL ? scriptWithoutArguments(text) : text;
@@ -235,6 +231,6 @@ function viewerSteps(text: string): string {
   }
 }
 
-function hidden(values: Values): Values {
+export function hidden(values: Values): Values {
   return Object.fromEntries(Object.keys(values).map((name) => [name, HIDDEN]));
 }

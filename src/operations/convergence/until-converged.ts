@@ -3,6 +3,7 @@
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Trial } from "../../api/generated/tswarm/v1/verdicts.js";
+import { serviceWithSafeError, taskWithSafeError } from "../../model/secrets/viewer-forms.js";
 import { mayComplete, mayFinish } from "../../model/stacks/runs-once.js";
 import { describeUpdateFailure } from "../../model/status/update-wording.js";
 import { judge } from "../../model/verdict/judge.js";
@@ -144,8 +145,8 @@ async function view(
     for (const { nodeId } of tasks) if (!nodeNames.has(nodeId)) nodeNames.set(nodeId, nodeId);
   }
   return {
-    service,
-    tasks,
+    service: serviceWithSafeError(service),
+    tasks: tasks.map(taskWithSafeError),
     upToDate,
     readyNodes,
     downNodes,

@@ -17,6 +17,7 @@ import {
   taskAction,
   taskAttributes,
 } from "../../model/history/event-attributes.js";
+import { errorWithOptions } from "../../model/secrets/hidden-values.js";
 import { nodeName, taskName } from "../objects.js";
 
 export const EVENT_TYPES = ["node", "service", "task", "network", "secret", "config"] as const;
@@ -69,7 +70,7 @@ export function describeEvent(
 
 function taskEvent(task: Task, before: Task | undefined): Pick<ClusterEvent, "action" | "attributes"> | undefined {
   const action = taskAction(task, before);
-  return action ? { action, attributes: taskAttributes(task, taskName(task), task.status?.err ?? "") } : undefined;
+  return action ? { action, attributes: taskAttributes(task, taskName(task), errorWithOptions(task)) } : undefined;
 }
 
 function factsOf(object: EventObject): Facts {

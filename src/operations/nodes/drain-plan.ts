@@ -1,7 +1,9 @@
 /** Asks the leader what a drain would do, and says why a task is still on a drained node. */
+
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { type DrainPlan, DrainsService } from "../../api/generated/tswarm/v1/drains.js";
+import { errorWithOptions } from "../../model/secrets/hidden-values.js";
 import { readRefusal, writeAdvice, writeObjection } from "../../model/status/refusal.js";
 import { stopGraceMs } from "../../model/task-limits.js";
 import { isWanted, stateOf } from "../../model/task-states.js";
@@ -51,12 +53,12 @@ function waitCause(reason: string): string {
  */
 export function stopDelay(task: Task, tasks: readonly Task[]): string {
   if (!isWanted(task)) {
-    return `: ${task.status?.err || `it waits for its open connections, and then has ${stopGraceMs(task.spec) / 1000}s to exit`}`;
+    return `: ${errorWithOptions(task) || `it waits for its open connections, and then has ${stopGraceMs(task.spec) / 1000}s to exit`}`;
   }
   const next = tasks.find(
     (one) => one.serviceId === task.serviceId && one.slot === task.slot && one.nodeId !== task.nodeId && isWanted(one),
   );
   if (!next || task.slot === 0) return "";
-  const problem = next.status?.err ? ` (${next.status.err})` : "";
+  const problem = next.status?.err ? ` (${errorWithOptions(next)})` : "";
   return `: it keeps running until its replacement is ready; the replacement is ${TaskState[stateOf(next)]?.toLowerCase()}${problem}`;
 }

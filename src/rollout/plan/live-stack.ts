@@ -2,16 +2,16 @@
 
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import type { Config, Network, Secret, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import type { SecretSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { PlannerService } from "../../api/generated/tswarm/v1/planner.js";
 import { compareTimes } from "../../api/time.js";
 import { type Named, stackOf } from "../../model/labels/stack-labels.js";
 import { FOLLOWED_NETWORKS } from "../../model/network/replaced-networks.js";
-import { type Connection, hasStatus } from "../../operations/connection.js";
+import { HIDDEN } from "../../model/secrets/hidden-values.js";
+import { type Connection, hasStatus, unlessStatus } from "../../operations/connection.js";
 import { listConfigs, listNetworks, listSecrets, listServices } from "../../operations/objects.js";
 import { Status } from "../../operations/rpc-status.js";
 import type { Stack } from "../stack.js";
-import { versionsOf } from "./payload-versions.js";
+import { type Payload, type PayloadSpec, versionsOf } from "./payload-versions.js";
 
 /** The objects of the whole cluster at one moment: names are shared by all stacks, and others may use what belongs to this one. */
 export interface LiveObjects {
@@ -32,13 +32,13 @@ export { stackOf };
 /** Reads the cluster's objects, and finds out which secrets are up to date. */
 export async function readLiveObjects(
   connection: Connection,
-  stack: Pick<Stack, "name" | "secrets">,
+  stack: Pick<Stack, "name" | "secrets"> & Partial<Pick<Stack, "configs">>,
 ): Promise<LiveObjects> {
   const [services, networks, secrets, configs] = await Promise.all([
     listServices(connection),
     listNetworks(connection),
     listSecrets(connection),
-    listConfigs(connection),
+    listConfigs(connection).then((all) => withKnownData(connection, all, stack)),
   ]);
   const compared = stack.secrets.flatMap((spec) =>
     versionsOf(spec, secrets, stack.name).map(async (secret) =>
@@ -46,6 +46,29 @@ export async function readLiveObjects(
     ),
   );
   return { services, networks, secrets, configs, currentSecrets: new Set(await Promise.all(compared)) };
+}
+
+/**
+ * A client without full access gets configs without their data. This fills in the data of the stack's files where the
+ * cluster has the same, and a stand-in where it has other data.
+ */
+export function withKnownData(
+  connection: Connection,
+  configs: readonly Config[],
+  stack: Pick<Stack, "name"> & Partial<Pick<Stack, "configs">>,
+): Promise<readonly Config[]> {
+  const hidden = configs.filter(({ spec }) => spec?.data.length === 0);
+  const files = new Map(
+    stack.configs?.flatMap((spec) => versionsOf(spec, hidden, stack.name).map((one) => [one, spec] as const)),
+  );
+  const filled = async (config: Config): Promise<Config> => {
+    const file = files.get(config);
+    if (!file) return config;
+    // COMPAT(0.7.0): as the leader, it finds only secrets.
+    const isSame = (await unlessStatus(Status.NOT_FOUND, hasSameData(connection, config, file))) ?? true;
+    return { ...config, spec: { ...config.spec!, data: isSame ? file.data : Buffer.from(HIDDEN) } };
+  };
+  return Promise.all(configs.map(filled));
 }
 
 /** The kind of record that the first of tswarm's leaders registers in a cluster, and that 0.1.0 lacks. */
@@ -74,8 +97,8 @@ async function readCreatedBefore(
   }
 }
 
-/** Returns whether a secret has the data of a specification. */
-async function hasSameData(connection: Connection, secret: Secret, spec: SecretSpec): Promise<boolean> {
+/** Returns whether a secret or a config has the data of a specification. */
+async function hasSameData(connection: Connection, secret: Payload, spec: PayloadSpec): Promise<boolean> {
   // The data of a secret that a driver provides is not in the cluster.
   if (spec.data.length === 0) return true;
   return (await connection.call(PlannerService.compareSecret, { secretId: secret.id, data: spec.data })).equal;

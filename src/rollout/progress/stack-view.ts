@@ -2,6 +2,7 @@
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { projectRunOf } from "../../model/labels/task-label.js";
+import { serviceWithSafeError, taskWithSafeError } from "../../model/secrets/viewer-forms.js";
 import { hasEnded, isWanted } from "../../model/task-states.js";
 import type { Connection } from "../../operations/connection.js";
 import { outdatedNames, type ServiceView } from "../../operations/convergence/view.js";
@@ -31,9 +32,9 @@ export async function readStackView(connection: Connection, stack: string): Prom
   const outdatedNodes = outdatedNames(nodes);
   const known = new Set(services.map(({ id }) => id));
   const isOrphan = (task: Task): boolean => !known.has(task.serviceId) && !isWantedRun(task);
-  const byService = Map.groupBy(tasks, ({ serviceId }) => serviceId);
+  const byService = Map.groupBy(tasks.map(taskWithSafeError), ({ serviceId }) => serviceId);
   const view = (service: Service): ServiceView => ({
-    service,
+    service: serviceWithSafeError(service),
     tasks: byService.get(service.id) ?? [],
     upToDate,
     readyNodes,

@@ -1,5 +1,7 @@
 /** Finds the task that shows best why a service does not run, and what it has written last. */
+
 import { PRE_START_OF_LABEL } from "../../model/hooks/pre-start.js";
+import { errorWithOptions } from "../../model/secrets/hidden-values.js";
 import { hasFailed } from "../../model/task-states.js";
 import type { Connection } from "../../operations/connection.js";
 import type { ServiceView } from "../../operations/convergence/view.js";
@@ -18,7 +20,7 @@ export function taskFailure({ tasks }: Pick<ServiceView, "tasks">): TaskFailure 
   const newest = tasks.filter(hasFailed).sort((a, b) => createdMs(b) - createdMs(a))[0];
   if (!newest) return undefined;
   const { id, nodeId, status } = newest;
-  return { id, name: taskName(newest), nodeId, reason: status?.err || status?.message || "" };
+  return { id, name: taskName(newest), nodeId, reason: errorWithOptions(newest) || status?.message || "" };
 }
 
 /** Returns the task of a service's last pre-start step, if that has failed. */

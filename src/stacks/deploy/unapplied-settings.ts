@@ -2,6 +2,7 @@
  * Finds what a project's files change beside the images. It names only what is certain, since the command may refuse it: no
  * value that the checkout lacks, and nothing that `up` adds to a service by itself. The module is pure.
  */
+
 import { posix } from "node:path";
 import type { Config, Network, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
@@ -10,6 +11,7 @@ import type { UnappliedSettings } from "../../api/generated/tswarm/v1/releases.j
 import { isNodeConstraint } from "../../model/constraint.js";
 import { PRE_START_OF_LABEL } from "../../model/hooks/pre-start.js";
 import { SECRETS_FOLDER } from "../../model/process/process-rules.js";
+import { HIDDEN } from "../../model/secrets/hidden-values.js";
 import { COMPOSE_LABELS } from "../../model/stacks/compose-labels.js";
 import { NO_RESTART_LABEL } from "../../model/stacks/compose-meaning.js";
 import { isProjectPart, projectMounts } from "../../model/stacks/project-files.js";
@@ -42,7 +44,7 @@ const LABELS_OF_UP = [
 ];
 /** tswarm gives services labels of its own, but none for routes or allow lists. */
 const OWN_LABEL = /^(?:container )?label (?:com\.)?tswarm\.(?!http\.|allow-)/;
-/** The value of a field of which only the presence can be compared. */
+/** The value of a field of which only the presence can be compared, such as one that the client's certificate may not see. */
 const PRESENT = "present";
 
 /** @param chosen the full names of the services to compare; undefined for the whole project */
@@ -125,7 +127,10 @@ function runningFields(spec: ServiceSpec, wanted: ServiceSpec, { networks, confi
     .filter((one) => isOfImage(one) || namesAnonymous(one.source) || targets.some((top) => isWithin(one.target, top)))
     .map(({ target }) => `mount ${cleanPath(target)}`);
   const files = fileFields(spec, (id) => configs.find((one) => one.id === id)?.spec?.data);
-  return new Map([...plainFields(spec, network), ...files.filter(([field]) => !added.includes(field))]);
+  const plain = plainFields(spec, network).map(
+    ([field, text]) => [field, text.includes(HIDDEN) ? PRESENT : text] as const,
+  );
+  return new Map([...plain, ...files.filter(([field]) => !added.includes(field))]);
 }
 
 function plainFields(spec: ServiceSpec, network: ObjectNaming["network"]): (readonly [string, string])[] {

@@ -374,6 +374,20 @@ slowTest("the manager's own user may not use the socket that leads to the engine
   t.regex(execFileSync("setpriv", [...asNobody, ...ask], { encoding: "utf8" }), /tswarm's manager may not/);
 });
 
+/** Runs a container that has a value in its environment, its command, its check and its labels, beside a volume with one in its options. */
+async function withPlantedContainer(look: (id: string) => void): Promise<void> {
+  docker("volume", "create", "--opt", "type=tmpfs", "--opt", "device=planted-device", "shared");
+  const id = docker(
+    ...["run", "--detach", "--env", "KEY=planted-variable", "--label", "com.tswarm.primary-check=check planted-label"],
+    ...["--health-cmd", "echo planted-check", "--health-interval", "1s"],
+    ...[IMAGE, "sh", "-c", "while sleep 1000; do :; done", "planted-argument"],
+  );
+  await until("the check has run", () => docker("inspect", "--format", "{{.State.Health.Status}}", id) === "healthy");
+  look(id);
+  docker("rm", "--force", id);
+  docker("volume", "rm", "shared");
+}
+
 slowTest(
   "by TCP: people with client certificates of the cluster, until they are taken back; no nodes, nobody else",
   async (t) => {
@@ -396,6 +410,23 @@ slowTest(
     t.regex(remote(eve, "service", "ls"), /^ID +NAME/);
     t.regex(remote(eve, "run", "--rm", IMAGE), /is read-only/);
     t.regex(remote(eve, "swarm", "join-token", "worker"), /is read-only/);
+
+    await withPlantedContainer((id) => {
+      const commands = [
+        ["inspect", id],
+        ["ps", "--no-trunc", "--format", "{{json .}}"],
+        ["top", id],
+        ["system", "df", "--verbose", "--format", "{{json .}}"],
+        ["volume", "inspect", "shared"],
+        ["events", "--since", "1", "--until", "0s", "--filter", `container=${id}`],
+      ];
+      for (const command of commands) {
+        t.regex(remote(anna, ...command), /planted/, command[0]);
+        const shown = remote(eve, ...command);
+        t.notRegex(shown, /planted/, command[0]);
+        t.regex(shown, /\(hidden\)/, command[0]);
+      }
+    });
 
     const node = join(folder, "node.pem");
     const ofNode = ["swarm-node.key", "swarm-node.crt"].map((name) =>
@@ -438,6 +469,9 @@ slowTest(
     t.true(readFileSync(full.replace("root/socket", "mountinfo"), "utf8").includes(`/containers/${fullId}/hosts`));
     t.is(await socketIn("front"), full, "a container_name is found as well");
     t.is(JSON.parse(ask(reader, "/containers/front/json")).Name, "/front");
+    await withPlantedContainer((id) =>
+      t.deepEqual(ask(reader, `/containers/${id}/json`).match(/planted-\w+/g), ["planted-variable"]),
+    );
     const checkAccess = async () => {
       for (const path of [full, reader, plain]) {
         await until(`${path} answers`, () => ask(path, "/services").includes('"Name":"reader"'), { intervalMs: 100 });

@@ -192,59 +192,51 @@ function requestsFor({ manager }: TestCluster): readonly object[] {
   ]);
 }
 
-test("a limited certificate is told the secrets of its own services, and no others", async (t) => {
+test("a limited certificate is told no secret, not even those of its own services", async (t) => {
   t.timeout(120_000);
   const cluster = await clusterWithSecrets(t);
   const requests = requestsFor(cluster);
   const answers = async (client: Client, method: Method | undefined) =>
     secretsIn((await Promise.all(requests.map((fields) => ask(client, method!, fields)))).join());
   const limited = await connectAs(t, cluster, "limited");
-  const seen = new Set<string>();
   const seenByAdministrator = new Set<string>();
   for (const path of LIMITED_CALLS.keys()) {
     const method = METHODS.find((one) => one.path === path);
     t.truthy(method, `add the service of ${path} to METHODS`);
-    const told = await answers(limited, method);
-    t.deepEqual(
-      told.filter((name) => !OWN.includes(name)),
-      [],
-      path,
-    );
-    for (const name of told) seen.add(name);
+    t.deepEqual(await answers(limited, method), [], path);
     if (/\/(Get|List)\w*$/.test(path))
       for (const name of await answers(cluster.client, method)) seenByAdministrator.add(name);
   }
-  t.deepEqual([...seen].sort(), OWN);
   t.deepEqual([...seenByAdministrator].sort(), [...OF_OTHERS.split(" "), ...OWN].sort());
 });
 
-test("a read-only certificate is told no URL of the DNS provider, and keeps the rest", async (t) => {
+test("a read-only certificate is told no URL of the DNS provider, and no value or option", async (t) => {
   t.timeout(120_000);
   const cluster = await clusterWithSecrets(t);
   const reader = await connectAs(t, cluster, "reader");
+  await cluster.createNetwork("the-end");
   const watch = WatchRequest.fromPartial({
-    entries: [WatchActionKind.WATCH_ACTION_CREATE, WatchActionKind.WATCH_ACTION_UPDATE].map((action) => ({
-      kind: "resource",
-      action,
-    })),
+    entries: [WatchActionKind.WATCH_ACTION_CREATE, WatchActionKind.WATCH_ACTION_UPDATE].flatMap((action) =>
+      ["resource", "network"].map((kind) => ({ kind, action })),
+    ),
     resumeFrom: { index: cluster.manager.store.oldestVersion },
     includeOldObject: true,
   });
   const ways = (client: Client) => [
     ask(client, IngressService.getIngress, {}),
     ask(client, HistoryService.events, {}),
-    ask(client, WatchService.watch, watch, "last.test"),
+    ask(client, WatchService.watch, watch, "the-end"),
   ];
   for (const text of await Promise.all(ways(cluster.client))) t.true(secretsIn(text).includes("dns"));
   for (const text of await Promise.all(ways(reader))) {
-    t.false(secretsIn(text).includes("variable"));
-    t.false(secretsIn(text).includes("dns"));
-    t.true(text.includes("(hidden)"));
+    t.deepEqual(secretsIn(text), []);
+    t.regex(text, /\(hidden\)|ingress-settings/);
   }
   const resourceId = "tswarm.ingress-settings/cluster";
   for (const method of [ControlService.getResource, ControlService.listResources])
     t.false(secretsIn(await ask(reader, method, { resourceId })).includes("dns"));
-  const kept = [ControlService.listServices, ControlService.listConfigs, VolumeAccessService.list];
-  const told = secretsIn((await Promise.all(kept.map((method) => ask(reader, method, { nodeId: nodeId(1) })))).join());
-  for (const name of ["env", "config", "volume"]) t.true(told.includes(name), name);
+  const lists = [ControlService.listServices, ControlService.listConfigs, VolumeAccessService.list];
+  const told = (await Promise.all(lists.map((method) => ask(reader, method, { nodeId: nodeId(1) })))).join();
+  t.deepEqual(secretsIn(told), []);
+  for (const text of ["KEY=(hidden)", "ownconfig", "bank_files"]) t.true(told.includes(text), text);
 });

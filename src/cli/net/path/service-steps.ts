@@ -1,4 +1,5 @@
 /** Judges the way to a service or a task: its virtual IP, each backend, the tunnels and the listeners. The module is pure. */
+
 import { isIP } from "node:net";
 import type { Network, Service } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { ConnectResult_Outcome as Outcome } from "../../../api/generated/tswarm/v1/connection_check.js";
@@ -10,6 +11,7 @@ import { encryptionOf } from "../../../model/encryption/network-encryption.js";
 import { type Finding, type Phrase, say } from "../../../model/findings/finding.js";
 import { MTU_OPTION } from "../../../model/network/mtu-settings.js";
 import { illnessOf, readinessOf, runsWithTraffic } from "../../../model/readiness/readiness.js";
+import { taskWithSafeError } from "../../../model/secrets/viewer-forms.js";
 import { wantedTasks } from "../../../model/service-spec.js";
 import { nameList } from "../../../operations/name-list.js";
 import { networkName, serviceName } from "../../../operations/objects.js";
@@ -87,7 +89,7 @@ export function withoutBackends(evidence: Evidence, service: Service, network: N
   const shown = shownTaskName(snapshot, task);
   const start = say`no task of ${name} gets traffic: ${shown} is`;
   if (readinessOf(task) === "standby") return none("standby", say`${start} a standby, and no task is the primary`);
-  const illness = illnessOf(task);
+  const illness = illnessOf(taskWithSafeError(task));
   if (readinessOf(task) === "unhealthy")
     return none("unhealthy", say`${start} unhealthy${illness ? `: ${illness}` : ""}`);
   const listener = listenerStep(evidence, task, addressesOn(task, network)[0] ?? "");

@@ -25,14 +25,7 @@ import { type CheckServiceRequest, VolumePinsService } from "../../../api/genera
 import { VolumeAccessService } from "../../../api/generated/tswarm/v1/volumes.js";
 import { otherChanges } from "../../../model/images/image-change.js";
 import { routeUrls } from "../../../model/ingress/route-urls.js";
-import {
-  viewerCluster,
-  viewerIngress,
-  viewerPins,
-  viewerSchedule,
-  viewerVolume,
-  withoutDefaults,
-} from "../../../model/secrets/viewer-forms.js";
+import { viewerSchedule } from "../../../model/secrets/viewer-forms.js";
 import { failedPrecondition, StatusError } from "../../../rpc/status-error.js";
 import type { Scope } from "./scope.js";
 
@@ -77,11 +70,7 @@ function shown<Request, Response>(
   return [method.path, { shown: (response, scope) => show(decoded(response), scope) }];
 }
 
-function both([path, first]: Entry, [, second]: Entry): Entry {
-  return [path, { ...first, ...second }];
-}
-
-/** The dashboard's viewers see these whole: names and states, but no environment, option, config or log. */
+/** These concern no particular service. As in every answer, `hidingHost` hides the values. */
 const OPEN = [
   Control.getNode,
   Control.listNodes,
@@ -89,6 +78,9 @@ const OPEN = [
   Control.listNetworks,
   Control.listServiceStatuses,
   Control.getExtension,
+  Control.listClusters,
+  IngressService.getIngress,
+  VolumePinsService.listPins,
   LevelsService.getLevel,
   // The level would rise after a day anyway.
   LevelsService.raiseLevel,
@@ -98,17 +90,11 @@ const OPEN = [
 
 export const LIMITED_CALLS: ReadonlyMap<string, CallRule> = new Map([
   ...OPEN.map(({ path }): Entry => [path, {}]),
-  shown(Control.listClusters, ({ clusters }) => ({ clusters: clusters.map(viewerCluster) })),
-  shown(IngressService.getIngress, viewerIngress),
-  shown(VolumePinsService.listPins, viewerPins),
   shown(RecoveriesService.getRecovery, ({ recovery }, scope) => ({
     recovery: recovery && Recovery.fromPartial({ services: recovery.services.filter(({ id }) => scope.shows(id)) }),
   })),
-  both(
-    // Only the leader may make a node look at the directories of its host.
-    replaced(VolumeAccessService.list, (request) => ({ ...request, directories: undefined })),
-    shown(VolumeAccessService.list, (response) => ({ ...response, volumes: response.volumes.map(viewerVolume) })),
-  ),
+  // Only the leader may make a node look at the directories of its host.
+  replaced(VolumeAccessService.list, (request) => ({ ...request, directories: undefined })),
   shown(SchedulesService.listSchedules, (response, scope) => ({
     ...response,
     schedules: response.schedules.map((one) => (scope.shows(one.serviceId) ? one : viewerSchedule(one))),
@@ -117,7 +103,7 @@ export const LIMITED_CALLS: ReadonlyMap<string, CallRule> = new Map([
   replaced(VolumePinsService.checkService, withoutGuesses),
   shown(Control.listServices, ({ services }, scope) => ({ services: services.filter(({ id }) => scope.shows(id)) })),
   shown(Control.listTasks, ({ tasks }, scope) => ({
-    tasks: tasks.filter(({ serviceId }) => scope.shows(serviceId)).map(withoutDefaults),
+    tasks: tasks.filter(({ serviceId }) => scope.shows(serviceId)),
   })),
   shown(Control.listSecrets, ({ secrets }, scope) => ({ secrets: secrets.filter((one) => scope.showsPayload(one)) })),
   shown(Control.listConfigs, ({ configs }, scope) => ({ configs: configs.filter((one) => scope.showsPayload(one)) })),
@@ -127,7 +113,7 @@ export const LIMITED_CALLS: ReadonlyMap<string, CallRule> = new Map([
   }),
   shown(Control.getTask, (found, scope) => {
     scope.checkShown(found.task?.serviceId);
-    return { task: found.task && withoutDefaults(found.task) };
+    return found;
   }),
   checked(HistoryService.listRevisions, ({ serviceId }, scope) => scope.checkShown(serviceId)),
   checked(ProjectVariablesService.listVariables, ({ project }, scope) => scope.checkStack(project)),
@@ -201,7 +187,7 @@ export const LIMITED_CALLS: ReadonlyMap<string, CallRule> = new Map([
 ]);
 
 function checkSecretShown(id: string, scope: Scope): void {
-  const secret = scope.read.get("secret", id);
+  const secret = scope.read.get("secret", id) ?? scope.read.get("config", id);
   if (!secret || !scope.showsPayload(secret)) throw scope.refusal();
 }
 

@@ -1,4 +1,5 @@
 /** Describes schedules and their runs for clients. The functions read the store and nothing else. */
+
 import type { Service } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import {
   type JobRun,
@@ -8,6 +9,7 @@ import {
 } from "../../../../api/generated/tswarm/v1/schedules.js";
 import { timestampOf, utcText } from "../../../../api/time.js";
 import { nextTime } from "../../../../model/schedules/due-time.js";
+import { errorWithoutValues } from "../../../../model/secrets/hidden-values.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import { serviceName } from "../../../calls/names.js";
 import { createdMs } from "../../../orchestrator/slot.js";
@@ -64,7 +66,7 @@ export function runsOf(read: StoreReader, serviceId: string): readonly JobRun[] 
     if (isPassedOver(run)) return run;
     const own = tasks.filter((task) => isOfRun(task, run));
     const stuck = isActive(run) ? own.find((task) => !isOver(task) && task.status?.err) : undefined;
-    return { ...run, taskIds: own.map(({ id }) => id), reason: run.reason || (stuck?.status?.err ?? "") };
+    return { ...run, taskIds: own.map(({ id }) => id), reason: run.reason || (stuck ? errorWithoutValues(stuck) : "") };
   });
 }
 
