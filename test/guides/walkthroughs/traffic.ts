@@ -214,7 +214,7 @@ const isRefused = (path: string) => `curl -i ${SHOP}${path} | grep 'HTTP.* 403'`
 
 export const ROUTES: Walkthrough = {
   ...INGRESS,
-  continues: "ingress",
+  continues: "ingress#Sites and certificates",
   steps: [
     {
       before: "echo 'CMD httpd -p 9000 -h /www && exec httpd -f -p 8080 -h /www' >>Dockerfile",
