@@ -57,14 +57,14 @@ test("inspections count the addresses, and why warns before a task has to wait",
   await until("four tasks have stopped", async () => (await tsctl("network inspect small")).includes("8 of 13"));
   const [lacking] = await problems();
   t.like(lacking, filling);
-  t.regex(lacking!.cause, /^a start-first update of web needs 7 free addresses, and only 5 are left.*larger-networks/);
+  t.regex(lacking!.cause, /^a start-first update of web needs 7 free addresses, and only 5 are left.*Larger networks/);
 
   await tsctl("service scale --detach web=14");
   await until("the network is full", async () => (await problems()).some(({ kind }) => kind === "network-full"));
   for (const name of ["", "web"]) {
     const found = await problems(name);
     t.is(found.length, 1, "the warning is not shown beside the fault");
-    t.regex(found[0]!.cause, /no available IP.*docs\/larger-networks\.md/);
+    t.regex(found[0]!.cause, /no available IP.*docs\/networking\.md/);
   }
 });
 
@@ -85,7 +85,7 @@ async function deployer(t: ExecutionContext) {
 
 test("a deployment warns of a network that gets nearly full, and --strict does not count that", async (t) => {
   const deploy = await deployer(t);
-  const warning = /warning: network shop_default will use 12 of 13 addresses \(92%\); .*docs\/larger-networks\.md/;
+  const warning = /warning: network shop_default will use 12 of 13 addresses \(92%\); .*docs\/networking\.md/;
   t.regex(await deploy(5, "stop-first"), warning, "before the network exists");
   t.regex(await deploy(5, "stop-first"), warning, "when nothing changes");
 });

@@ -1,4 +1,4 @@
-/** Deploys the files of docs/network-software.md. The image has the programs of this machine's Debian, because a build has no internet here. */
+/** Deploys the VPN and keepalived of docs/networking.md. The image has the programs of this machine's Debian, because a build has no internet here. */
 import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -11,7 +11,7 @@ import { withCluster } from "./with-cluster.js";
 
 const HOSTS = ["host1", "host2"];
 const LAPTOP = "laptop";
-const EXAMPLES = examplesOf("network-software");
+const EXAMPLES = examplesOf("networking#VPNs and floating addresses");
 
 const NGINX = {
   tags: ["nginx:latest"],

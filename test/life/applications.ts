@@ -28,7 +28,7 @@ export async function deployApplications({ all, laptop, share }: Hosts): Promise
   const node = makeImage({ tags: ["node:22"], files: program("/bin/node", process.execPath) });
   writeFileSync(join(share, "node.tar"), node);
   cpSync(join(PROJECT, "test/life/shop"), join(share, "shop"), { recursive: true });
-  const guide = examplesOf("network-software");
+  const guide = examplesOf("networking#VPNs and floating addresses");
   const save = (title: string, name: string) =>
     writeFileSync(join(share, "shop", name), guide.find(({ text }) => text.startsWith(`# ${title}\n`))!.text);
   save("compose.yaml", "vpn.yaml");

@@ -45,7 +45,7 @@ export function checkContents(t: ExecutionContext, built: string, work: string):
     "usr/share/doc/tswarm/changelog.Debian.gz",
     "usr/share/doc/tswarm/install.md.gz",
     "usr/share/doc/tswarm/design/packet-path.md.gz",
-    "usr/share/doc/tswarm/reference/networking.md.gz",
+    "usr/share/doc/tswarm/reference/networks.md.gz",
   ]) {
     t.true(statSync(join(root, path)).isFile(), path);
   }

@@ -53,8 +53,8 @@ export function lackText({ services, addresses }: UpdateNeed, use: AddressUse): 
 /** Points to the recipe in the manual. */
 export function largerNetworkAdvice(isIngress: boolean): string {
   return isIngress
-    ? 'to replace the network by a larger one, see "The ingress network" in docs/larger-networks.md'
-    : "to move its services to a larger network, see docs/larger-networks.md";
+    ? 'to replace the network by a larger one, see "The ingress network" in docs/networking.md'
+    : 'to move its services to a larger network, see "Larger networks" in docs/networking.md';
 }
 
 export function adviceFor({ spec }: Network): string {

@@ -17,8 +17,8 @@ export const WALKTHROUGHS: Readonly<Record<string, Walkthrough>> = {
   "second-day": SECOND_DAY,
   containers: CONTAINERS,
   stacks: STACKS,
-  networking: NETWORKING,
-  "larger-networks": LARGER_NETWORKS,
+  "networking#Ports, names and connections": NETWORKING,
+  "networking#Larger networks": LARGER_NETWORKS,
   "ingress#Sites and certificates": INGRESS,
   "ingress#Routes and logins": ROUTES,
   volumes: VOLUMES,
@@ -40,5 +40,13 @@ export const WALKTHROUGHS: Readonly<Record<string, Walkthrough>> = {
 export const SKIPPED_GUIDES: Readonly<Record<string, Skip>> = {
   "first-application": { reason: "another test runs all its commands, under load", test: "https/first-application" },
   compose: { reason: "it needs Compose, and a folder that only one host has", test: "up/guide" },
-  "network-software": { reason: "its image needs Debian's programs", test: "cluster/network-recipes" },
+  "networking#Serve IPv6 clients": { reason: "it needs hosts with IPv6", test: "cluster/native-ports" },
+  "networking#Give a task an address in the LAN": {
+    reason: "it needs the reader's LAN and image",
+    test: "cluster/lan-networks",
+  },
+  "networking#VPNs and floating addresses": {
+    reason: "its image needs Debian's programs",
+    test: "cluster/network-recipes",
+  },
 };

@@ -27,13 +27,6 @@ export const NETWORKING: Walkthrough = {
   managers: 1,
   workers: 1,
   on: "laptop",
-  skippedChapters: {
-    "Serve IPv6 clients": { reason: "it needs hosts with IPv6", test: "cluster/native-ports" },
-    "Give a task an address in the LAN": {
-      reason: "it needs the reader's LAN and image",
-      test: "cluster/lan-networks",
-    },
-  },
   steps: [
     { at: "8080:8080", before: OPEN_SHOP, ...ADD_AND_DEPLOY },
     {

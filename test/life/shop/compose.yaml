@@ -1,4 +1,4 @@
-# The application of the test of a working life. vpn.yaml and wg0.conf come from docs/network-software.md, and the stack pg from examples/postgres-ha.
+# The application of the test of a working life. vpn.yaml and wg0.conf come from docs/networking.md, and the stack pg from examples/postgres-ha.
 services:
   web:
     build: app

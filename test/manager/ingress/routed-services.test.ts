@@ -274,7 +274,7 @@ test("a routed task waits for an address of the ingress network, and for a node 
   const { id } = await cluster.createService(routed("web", {}, { task: CONTAINER }, 6));
   const has = (text: RegExp) => cluster.tasks(id).some((one) => text.test(one.status?.err ?? ""));
   await cluster.until("addresses run out", () =>
-    has(/^no available IP addresses in network ingress .* "The ingress network" in docs\/larger-networks\.md$/),
+    has(/^no available IP addresses in network ingress .* "The ingress network" in docs\/networking\.md$/),
   );
   await cluster.until("no node fits", () => has(/Docker runs on 1 node.*the label tswarm.http.host$/));
   t.deepEqual(cluster.service(id)!.endpoint?.virtualIps, []);

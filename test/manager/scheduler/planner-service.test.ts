@@ -85,7 +85,7 @@ test("a plan counts the tasks that get no address, as the allocator then does", 
     cluster.call(PlannerService.planUpdate, { serviceId: web.id, spec: processService("web", replicas, more) });
   t.like(await plan(10), { unplaced: 0, reason: "" });
   const reason =
-    "4990 of 5000 tasks would get no address (network small has room for 10): to move its services to a larger network, see docs/larger-networks.md";
+    '4990 of 5000 tasks would get no address (network small has room for 10): to move its services to a larger network, see "Larger networks" in docs/networking.md';
   t.like(await plan(5000), { kept: 2, nodes: [{ tasks: 8 }], unplaced: 4990, reason });
   const published = { endpoint: { ports: [{ targetPort: 80, publishedPort: 8080 }] } };
   const routed = { annotations: { name: "web", labels: { "tswarm.http.host": "a.test", "tswarm.http.port": "80" } } };
@@ -111,7 +111,7 @@ test("the services of a deployment share the addresses of its new network", asyn
     routes: {
       namesOpenings: true,
       warnings: [
-        "service web: 149 of 200 tasks would get no address (network shop has room for 51): to move its services to a larger network, see docs/larger-networks.md",
+        'service web: 149 of 200 tasks would get no address (network shop has room for 51): to move its services to a larger network, see "Larger networks" in docs/networking.md',
       ],
     },
   });

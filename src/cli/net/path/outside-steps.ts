@@ -163,7 +163,7 @@ function wayOut(evidence: Evidence, address: string, result: ConnectResult): Fin
   if (outcome === Outcome.NO_ROUTE && errorCode === "ENETUNREACH") {
     const remedy = isIPv4(address)
       ? ownRules
-      : "use IPv4, or give the service outbound IPv6 as the networking reference describes";
+      : "use IPv4, or give the service outbound IPv6 as the networks reference describes";
     const unrouted = NETWORK.error("no-route", say`${caller} has no IPv${isIP(address)} route to ${address}`, remedy);
     return internalOnly(evidence, NETWORK, "no way out") ?? unrouted;
   }
