@@ -11,15 +11,16 @@ import {
   UpdateServiceRequest_Rollback as Rollback,
   type UpdateServiceRequest,
 } from "../../api/generated/docker/swarmkit/v1/control.js";
-import { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { Service, type Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec, TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import type { Version } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { TaskState, type Version } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { RollbackChoices } from "../../api/generated/tswarm/v1/history.js";
 import type { ServiceWriteResponse } from "../../api/generated/tswarm/v1/service_images.js";
 import { asWritten } from "../../model/images/service-images.js";
 import { DEFAULT_STOP_GRACE, DEFAULT_UPDATE } from "../../model/policy-defaults.js";
 import { restartPolicyOf } from "../../model/schedules/labels.js";
 import { EMPTY_VOLUMES_MARK } from "../../model/stacks/releases.js";
+import { isSameTask } from "../../model/task-meaning.js";
 import { previousVersion } from "../../model/updates/last-converged.js";
 import type { ManualRollback } from "../../model/updates/manual-rollback.js";
 import { markedChoices } from "../../model/updates/rollback-choices.js";
@@ -33,7 +34,7 @@ import { endpointWithoutChoice } from "../allocator/wanted-endpoint.js";
 import { serviceName } from "../calls/names.js";
 import { givenSpec } from "../calls/refusals.js";
 import { isJob } from "../orchestrator/new-task.js";
-import { basisOf, rollbackByHand } from "../task-rules/kept-restrictions.js";
+import { basisOf, openingRefusal, rollbackByHand } from "../task-rules/kept-restrictions.js";
 import { redactService, withCredentialsOf } from "../task-rules/registry-credentials.js";
 import { missingObjects } from "../task-rules/task-references.js";
 import { writeService } from "./admission.js";
@@ -144,7 +145,16 @@ export function plainRollback(
 ): ManualRollback {
   if (!stored.previousSpec) throw failedPrecondition(`service ${serviceName(stored)} does not have a previous spec`);
   if (isLeavingFailure(read, stored)) return { spec: stored.spec!, notes: [] };
-  return rollbackByHand(read, basisOf(stored), stored.previousSpec, choices);
+  const result = rollbackByHand(read, basisOf(stored), stored.previousSpec, choices);
+  // The rollback gets the earlier version's number, so it would leave that version's tasks as they are.
+  const isEarlier = (task: Task): boolean =>
+    task.desiredState <= TaskState.RUNNING && task.specVersion?.index === stored.previousSpecVersion?.index;
+  if (
+    !isSameTask(result.spec.task, stored.previousSpec.task) &&
+    read.find("task", "service", stored.id).some(isEarlier)
+  )
+    throw openingRefusal(stored.previousSpec, "what the networks or security options of its unfinished update close");
+  return result;
 }
 
 /** Finds the specification that a service has had under a version. */

@@ -28,6 +28,14 @@ export function retired(network: Network): Network {
   return { ...network, spec: { ...spec!, annotations: { ...annotations, name } } };
 }
 
+/** Returns whether two networks have had one name, which one of them has given up. */
+export function areVersionsOfOneNetwork(one: Network, other: Network): boolean {
+  const nameOf = ({ spec }: Network): string | undefined => spec?.annotations?.name;
+  const stemOf = (network: Network): string => nameOf(retired(network))!.slice(0, -suffixOf(network.id).length);
+  const hasRetired = [one, other].some((network) => retired(network) === network);
+  return hasRetired && stemOf(one) === stemOf(other);
+}
+
 function suffixOf(id: string): string {
   return `-old-${id.slice(0, 6)}`;
 }

@@ -12,6 +12,7 @@ import { continuedPorts, type PortNumbers, PUBLISH_LABEL, restrictionOf, writeLa
 import { BY_HAND_LABEL } from "../stacks/compose-meaning.js";
 import { firstFew } from "../text/format.js";
 import { hasOtherWay, portKeysOf, routesOf, withLabels, withoutRemovedWays } from "./closed-ways.js";
+import { withSecurityOptionsOf } from "./kept-confinement.js";
 import type { SafeRollback } from "./safe-rollback.js";
 import { withMarksOf } from "./set-by-hand.js";
 
@@ -26,6 +27,8 @@ export interface RollbackBasis {
   readonly others?: readonly ServiceSpec[];
   /** Those of them that the rollback removes. */
   readonly leaving?: readonly ServiceSpec[];
+  /** The stack, if it is rolled back as a whole. */
+  readonly stack?: string;
 }
 
 export interface ManualRollback {
@@ -40,9 +43,10 @@ export function manualRollback(
   earlier: ServiceSpec,
   restrict: (present: ServiceSpec, earlier: ServiceSpec) => SafeRollback,
 ): ManualRollback | string {
+  const secured = withSecurityOptionsOf(present, earlier);
   const { spec: reduced, closed } = converged
-    ? withoutRemovedWays(earlier, converged, [present, ...others])
-    : { spec: earlier, closed: [] };
+    ? withoutRemovedWays(secured.spec, converged, [present, ...others])
+    : { spec: secured.spec, closed: [] };
   // One way in has replaced another, and the service would be left with neither.
   if (closed.length > 0 && [converged!, ...leaving].some((one) => hasOtherWay(one, earlier))) return closed[0]!;
   let spec = reduced;
@@ -50,6 +54,8 @@ export function manualRollback(
   for (const strict of [...holders, present, atSitesOf(reduced, present)]) {
     const safe = restrict(strict, withAddressesOf(strict, spec));
     if (!safe.spec) return safe.notes.obstacle!.text!;
+    // An automatic rollback only reports this loss.
+    if (safe.notes.lost) return "a way out of its internal networks";
     spec = safe.spec;
   }
   const [before, after] = [reduced.annotations!.labels, spec.annotations!.labels];
@@ -57,7 +63,7 @@ export function manualRollback(
     (label) => before[label] !== after[label] && label !== BY_HAND_LABEL,
   );
   const name = earlier.annotations!.name;
-  const notes: string[] = [];
+  const notes = secured.kept.map((what) => `service ${name} keeps ${what}`);
   if (kept.length > 0) {
     const labels = `${kept.length > 1 ? "labels" : "label"} ${firstFew(kept.sort(), MAX_NAMED)}`;
     notes.push(`service ${name} keeps the present ${labels}, so that access stays restricted`);

@@ -20,6 +20,13 @@ export const MAY_DROP_LABEL = "tswarm.may-drop";
 const KEYS = ["network_mode", "security_opt"] as const;
 const DROPPABLE: readonly string[] = [...KEYS, ...ALLOW_LABELS.map(wordOf)];
 
+const SECURITY_OPTIONS = [
+  { field: "noNewPrivileges", what: "no-new-privileges" },
+  { field: "seccomp", what: "its seccomp profile" },
+  { field: "selinuxContext", what: "its SELinux label" },
+] as const;
+type SecurityOption = (typeof SECURITY_OPTIONS)[number];
+
 export const PROTECTION_LABELS: readonly Label[] = [
   serviceLabel(MAY_DROP_LABEL, "the protections that docker may remove from the service", {
     form: `${DROPPABLE.join(", ")}, or several with commas`,
@@ -126,10 +133,10 @@ function* ofNetworks(before: ServiceSpec, after: ServiceSpec, networkOf: Network
 }
 
 function* ofContainer(before: ServiceSpec, after: ServiceSpec): Iterable<Loss> {
-  // A new option is the likeliest cause of its update's failure, and admits no client, so it rolls back as in Docker.
+  // A new option is the likeliest cause of its update's failure, and admits no client, so an automatic rollback drops it.
   const kept = securityOptions(after);
-  for (const what of securityOptions(before)) {
-    if (kept.includes(what)) continue;
+  for (const { field, what } of securityOptions(before)) {
+    if (kept.some((one) => one.field === field)) continue;
     yield { what, ignored: { key: "security_opt", by: [Writer.ENGINE_API], would: `lose ${what}` } };
   }
   const hasSocket = containerOf(after.task)?.mounts.some(isSocketMount);
@@ -142,13 +149,14 @@ function* ofContainer(before: ServiceSpec, after: ServiceSpec): Iterable<Loss> {
 }
 
 /** Nobody can tell which of two profiles or labels is stricter, so only their presence counts. */
-function securityOptions({ task }: ServiceSpec): readonly string[] {
+export function securityOptions({ task }: ServiceSpec): readonly SecurityOption[] {
   const { noNewPrivileges, seccomp, selinuxContext: label } = containerOf(task)?.privileges ?? {};
-  return [
-    ...(noNewPrivileges ? ["no-new-privileges"] : []),
-    ...(seccomp?.mode === Seccomp.CUSTOM ? ["its seccomp profile"] : []),
-    ...(label && !label.disable && Object.values(label).some(Boolean) ? ["its SELinux label"] : []),
-  ];
+  const isSet = {
+    noNewPrivileges,
+    seccomp: seccomp?.mode === Seccomp.CUSTOM,
+    selinuxContext: label && !label.disable && Object.values(label).some(Boolean),
+  };
+  return SECURITY_OPTIONS.filter(({ field }) => isSet[field]);
 }
 
 function wordOf(label: string): string {

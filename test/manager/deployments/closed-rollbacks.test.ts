@@ -7,6 +7,7 @@ import {
 import { serviceNamed } from "../../../src/manager/features/monitoring/history/release-rollback.js";
 import { PRIVATE_PORTS, privateKeysOf } from "../../../src/manager/private-ports.js";
 import { oneLine } from "../../../src/model/text/message-parts.js";
+import { containerOf } from "../../../src/model/workload.js";
 import { app, startShop } from "./shop.js";
 
 const FROM = "tswarm.allow-from";
@@ -23,7 +24,13 @@ async function start(t: ExecutionContext) {
   const labels = (name = "web") => service(name).spec!.annotations!.labels;
   const ports = (name = "web") => service(name).spec!.endpoint?.ports.map(({ publishedPort }) => publishedPort);
   const privatePorts = (name: string) => store.view((read) => privateKeysOf(read, service(name).id));
-  return { ...shop, store, service, labels, ports, privatePorts };
+  const networks = () =>
+    store.view((read) =>
+      read
+        .all("network")
+        .flatMap(({ id, spec }) => (read.find("service", "network", id).length > 0 ? spec!.annotations!.name : [])),
+    );
+  return { ...shop, store, service, labels, ports, privatePorts, networks };
 }
 
 test.serial("two rollbacks of a stack keep a list and a closed port, until a flag opens them", async (t) => {
@@ -146,4 +153,59 @@ test.serial("a list that was set by hand outlives deployments and rollbacks, unt
     Object.keys(labels()).filter((name) => name.startsWith("tswarm.allow") || name.endsWith("by-hand")),
     [],
   );
+});
+
+for (const [kind, settings] of [
+  ["internal", { internal: true }],
+  ["encrypted", { driver_opts: { encrypted: "true" } }],
+] as const) {
+  test.serial(`a rollback keeps the ${kind} network that has replaced the earlier one`, async (t) => {
+    const { run, deploy, images, networks } = await start(t);
+    const strict = { networks: { default: settings } };
+    await run(deploy({ ...web(1, {}, []), old: app("old:1") }));
+    await run(deploy(web(2, {}, []), "--prune", strict));
+    t.regex((await run("service rollback shop_web")).stderr, /shop_web keeps the present network shop_default/);
+    t.deepEqual([images(), networks()], [["web:1"], ["shop_default"]]);
+    await run(deploy(web(3, {}, []), "", strict));
+    await run(`${ROLLBACK} --to 1`);
+    t.deepEqual(images(), ["old:1", "web:1"]);
+    t.deepEqual(networks(), ["shop_default"], "also the service that is created again");
+    await run(`${ROLLBACK} --to 1 --allow-opening`);
+    t.regex(networks().join(), /^shop_default-old-\w+$/);
+  });
+}
+
+test.serial("a rollback does not take a service off its internal networks", async (t) => {
+  const { run, deploy, images } = await start(t);
+  await run(deploy(web(1, {}, [])));
+  await run(deploy({ web: app("web:2", { networks: ["back"] }) }, "", { networks: { back: { internal: true } } }));
+  for (const line of [ROLLBACK, "service rollback --detach shop_web"])
+    t.regex(oneLine((await run(line, 1)).stderr), /would open a way out of its internal networks.*--allow-opening/);
+  await run(`${ROLLBACK} --allow-opening`);
+  t.deepEqual(images(), ["web:1"]);
+});
+
+test.serial("a rollback keeps added security options", async (t) => {
+  const { run, deploy, images, service } = await start(t);
+  await run(deploy(web(1)));
+  await run(
+    deploy({ web: app("web:2", { security_opt: ["no-new-privileges", "label=type:web_t"] }) }, "--allow-privileges"),
+  );
+  t.regex((await run(ROLLBACK)).stdout, /keeps no-new-privileges\n.*keeps its SELinux label/);
+  t.deepEqual(images(), ["web:1"]);
+  t.like(containerOf(service().spec!.task)!.privileges, { noNewPrivileges: true, selinuxContext: { type: "web_t" } });
+});
+
+test.serial("no task of the earlier version outlasts a rollback that keeps a security option", async (t) => {
+  const { cluster, run, deploy, living, untilBegun } = await start(t);
+  await run(deploy(web(1)));
+  const flags = "--no-resolve-image --update-order start-first --security-opt no-new-privileges";
+  await run(`service update --detach ${flags} --image web:slow shop_web`);
+  await untilBegun("web:slow");
+  t.regex(oneLine((await run("service rollback --detach shop_web", 1)).stderr), /unfinished update.*--allow-opening/);
+  await run("service rollback --detach --to 1 shop_web");
+  await cluster.until("the earlier image runs with the option", () => {
+    const containers = living().map(({ spec }) => containerOf(spec)!);
+    return containers.length > 0 && containers.every((one) => one.image === "web:1" && one.privileges?.noNewPrivileges);
+  });
 });

@@ -27,7 +27,8 @@ export function releaseBasis(
   present: Service | undefined,
 ): RollbackBasis {
   const { name } = earlier.annotations!;
-  const own: RollbackBasis = present ? basisOf(present) : { present: lastSpec(read, release.stack, name) };
+  const { stack } = release;
+  const own: RollbackBasis = { ...(present ? basisOf(present) : { present: lastSpec(read, stack, name) }), stack };
   // A stack may have a thousand services, of which few get back a port or a route.
   const waysOf = (spec: ServiceSpec | undefined) => [spec?.endpoint?.ports ?? [], serviceRouting(spec)];
   if (isDeepStrictEqual(waysOf(earlier), waysOf(own.converged))) return own;
