@@ -12,7 +12,7 @@ import type {
 import type { Cluster } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ClusterSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { RootCA } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { withKeptEncryptionMark } from "../../model/encryption/public-traffic.js";
+import { withKeptEncryption } from "../../model/encryption/public-traffic.js";
 import { withKeptInternalDns } from "../../model/network/internal-dns.js";
 import { withKeptEgress } from "../../model/network/ipv6-egress.js";
 import { withKeptGracePeriod } from "../../model/nodes/certificate-grace.js";
@@ -64,7 +64,7 @@ async function updateCluster(
     const cluster = existing(tx, "cluster", clusterId);
     // The update applies to the version that the client has seen, and so does the decision about the root above.
     const updated = withoutExpired(atVersion(cluster, clusterVersion), clock.now());
-    const keepers = [withKeptEgress, withKeptInternalDns, withKeptGracePeriod, withKeptEncryptionMark];
+    const keepers = [withKeptEgress, withKeptInternalDns, withKeptGracePeriod, withKeptEncryption];
     const stored = keepers.reduce((next, withKept) => withKept(next, cluster.spec), withoutRoot(spec));
     const rooted = { ...updated, rootCa: withTokens(rootCa, rotation), spec: stored };
     tx.update("cluster", withUnlockKey(rooted, cluster, rotation, random));

@@ -45,10 +45,15 @@ export function clearTextRefusal(tunnelAddresses: readonly string[]): string | u
   );
 }
 
-/** Keeps the mark of a new cluster through an update by a client that sends only its own labels. */
-export function withKeptEncryptionMark(spec: ClusterSpec, before: ClusterSpec | undefined): ClusterSpec {
+/** Keeps the setting, and the mark of a new cluster, through an update by a client that sends only its own labels. */
+export function withKeptEncryption(spec: ClusterSpec, before: ClusterSpec | undefined): ClusterSpec {
   const { annotations } = spec;
-  const mark = before?.annotations?.labels[ENCRYPTS_PUBLIC_LABEL];
-  if (!annotations || mark === undefined) return spec;
-  return { ...spec, annotations: { ...annotations, labels: { ...annotations.labels, [ENCRYPTS_PUBLIC_LABEL]: mark } } };
+  if (!annotations) return spec;
+  const { [DEFAULT_ENCRYPTION_LABEL]: setting, [ENCRYPTS_PUBLIC_LABEL]: mark } = before?.annotations?.labels ?? {};
+  const labels = {
+    ...(setting !== undefined && { [DEFAULT_ENCRYPTION_LABEL]: setting }),
+    ...annotations.labels,
+    ...(mark !== undefined && { [ENCRYPTS_PUBLIC_LABEL]: mark }),
+  };
+  return { ...spec, annotations: { ...annotations, labels } };
 }

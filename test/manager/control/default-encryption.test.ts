@@ -14,12 +14,13 @@ import { refusedAs } from "./refused-as.js";
 
 const { FAILED_PRECONDITION, INVALID_ARGUMENT } = status;
 
-async function choose(cluster: TestCluster, setting: string): Promise<unknown> {
+async function choose(cluster: TestCluster, setting: string | undefined): Promise<unknown> {
+  const labels: Readonly<Record<string, string>> = setting === undefined ? {} : { [DEFAULT_ENCRYPTION_LABEL]: setting };
   const { id, meta, spec } = (await cluster.call(ControlService.listClusters, { filters: undefined })).clusters[0]!;
   return cluster.call(ControlService.updateCluster, {
     clusterId: id,
     clusterVersion: meta?.version,
-    spec: { ...spec!, annotations: { ...spec!.annotations!, labels: { [DEFAULT_ENCRYPTION_LABEL]: setting } } },
+    spec: { ...spec!, annotations: { ...spec!.annotations!, labels } },
     rotation: undefined,
   });
 }
@@ -49,6 +50,16 @@ test("a new network gets the cluster's encryption, unless it names a kind or dec
   await choose(cluster, "ipsec");
   const wrong = cluster.createNetwork("wrong", { driverConfig: { options: { encrypted: "maybe" } } });
   await refusedAs(t, wrong, INVALID_ARGUMENT, /"maybe" is neither true nor false/);
+});
+
+test("an update of the cluster that omits the setting keeps it", async (t) => {
+  const cluster = await TestCluster.start(t, 0);
+  for (const setting of ["wireguard", "none"]) {
+    await choose(cluster, setting);
+    await choose(cluster, undefined);
+    const { spec } = cluster.manager.store.view((read) => read.all("cluster"))[0]!;
+    t.is(spec!.annotations!.labels[DEFAULT_ENCRYPTION_LABEL], setting);
+  }
 });
 
 test("the setting is refused when it is unknown, and is kept from managers that would ignore it", async (t) => {

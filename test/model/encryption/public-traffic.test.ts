@@ -9,7 +9,7 @@ import {
   DEFAULT_ENCRYPTION_LABEL as SETTING,
 } from "../../../src/model/encryption/default-encryption.js";
 import type { Encryption } from "../../../src/model/encryption/network-encryption.js";
-import { needsPrivateAddresses, withKeptEncryptionMark } from "../../../src/model/encryption/public-traffic.js";
+import { needsPrivateAddresses, withKeptEncryption } from "../../../src/model/encryption/public-traffic.js";
 import { snapshotOf } from "../../../src/operations/snapshot/cluster-snapshot.js";
 
 type Labels = Record<string, string>;
@@ -68,8 +68,8 @@ for (const [title, [labels, networks, expected]] of Object.entries(ADMISSIONS)) 
 }
 
 test("an update that sends other labels keeps the mark, and gives none to an older cluster", (t) => {
-  t.deepEqual(withKeptEncryptionMark(specOf({ a: "b" }), specOf(NEW)), specOf({ a: "b", ...NEW }));
-  t.deepEqual(withKeptEncryptionMark(specOf({ a: "b" }), specOf({})), specOf({ a: "b" }));
+  t.deepEqual(withKeptEncryption(specOf({ a: "b" }), specOf(NEW)), specOf({ a: "b", ...NEW }));
+  t.deepEqual(withKeptEncryption(specOf({ a: "b" }), specOf({})), specOf({ a: "b" }));
 });
 
 test("why names the networks that cross public addresses unencrypted, unless the cluster has chosen that", (t) => {
