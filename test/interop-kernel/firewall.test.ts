@@ -79,7 +79,7 @@ test("a move waits for the rules that the check prints, and then the same client
     const refused = await hosts.migrate("m", ["host", "--yes"]);
     t.log(refused.output);
     t.is(refused.status, 1);
-    t.regex(refused.output, /the move would open ports 8081-8082\/tcp/);
+    t.regex(refused.output, /the move would open port 8081\/tcp/);
     shell("m", refused.output.match(/^ {8}ip6?tables.*$/gm)!.join("\n"));
 
     const moved = await hosts.migrate("m", ["host", "--yes"]);

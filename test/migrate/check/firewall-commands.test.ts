@@ -86,7 +86,7 @@ const FIREWALLS: Readonly<Record<string, Firewall>> = {
       chain prerouting { type filter hook prerouting priority raw; fib daddr type local ip saddr != 192.0.2.0/24 udp dport 8080 drop; }
     }`,
     open: ["office", ALL],
-    isRefused: true,
+    isRefused: false,
   },
 };
 

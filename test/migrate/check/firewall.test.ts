@@ -46,6 +46,7 @@ function factsOf({ ip = "", more = "", ip6, ...facts }: Case): FirewallFacts {
 }
 
 const BY_ORIGINAL_PORT = "DOCKER-USER -p tcp -m conntrack --ctorigdstport 8080 -j DROP";
+const EXCEPT_OFFICE = "DOCKER-USER ! -s 192.0.2.0/24 -p tcp -m conntrack --ctorigdstport 8080 -j DROP";
 const BY_SET = "DOCKER-USER -o docker_gwbridge -m set ! --match-set friends src -j DROP";
 const CLOSE_IPV6 = "ip6tables -I INPUT ! -i lo -p tcp --dport 8080 -j DROP";
 const TO_PORT = "-p tcp -m conntrack --ctorigdstport 8080 --ctdir ORIGINAL";
@@ -96,7 +97,13 @@ const CASES: readonly (readonly [
     [`iptables -I DOCKER-USER -i eth0 -o tswarm0 ${TO_PORT} -j DROP`],
   ],
   ["a drop by the original port, without IPv6", { ip: BY_ORIGINAL_PORT }, []],
-  ["the same with IPv6", { ip: BY_ORIGINAL_PORT, ip6: "" }, [/would open over IPv6/, REFUSED], [CLOSE_IPV6]],
+  ["the same with IPv6, where the relay closes the port", { ip: BY_ORIGINAL_PORT, ip6: "" }, []],
+  [
+    "the same with a label that takes the port from the relay's rule",
+    { ip: BY_ORIGINAL_PORT, ip6: "", ports: [{ ...MESH, hasIpv6Label: true }] },
+    [/would open over IPv6/, REFUSED],
+    [CLOSE_IPV6],
+  ],
   [
     "the same with IPv6 closed, as ufw does it",
     { ip: BY_ORIGINAL_PORT, ip6: "-P INPUT\nINPUT -m rt --rt-type 0 -j DROP\nINPUT -s fe80::/10 -j ACCEPT" },
@@ -105,14 +112,36 @@ const CASES: readonly (readonly [
   [
     "the same with IPv6 open for one prefix",
     { ip: BY_ORIGINAL_PORT, ip6: "-P INPUT\nINPUT -s 2001:db8:1::/48 -j ACCEPT" },
+    [],
+  ],
+  [
+    "a port for one IPv4 prefix, and for one IPv6 prefix",
+    { ip: EXCEPT_OFFICE, ip6: "-P INPUT\nINPUT -s 2001:db8:1::/48 -j ACCEPT" },
     [/^warning .*also serves IPv6 clients at port 8080/],
+    [CLOSE_IPV6],
+  ],
+  [
+    "a port for one IPv4 prefix, which the relay opens to private addresses",
+    { ip: EXCEPT_OFFICE, ip6: "" },
+    [/^warning .*also serves IPv6 clients at port 8080/],
+    [CLOSE_IPV6],
+  ],
+  [
+    "a port that is closed only until the commands have run",
+    { ip: "DOCKER-USER ! -o docker_gwbridge -j DROP", ip6: "" },
+    [/would be closed/, /simply be copied/, /^warning .*also serves IPv6/, /^warning .*to keep/],
+    [CLOSE_IPV6, `iptables -I DOCKER-USER -i eth0 -o tswarm0 ${TO_PORT} -j ACCEPT`],
+  ],
+  [
+    "a drop that the relay cannot judge",
+    { ip: "DOCKER-USER -m set ! --match-set friends src -j DROP", ip6: "" },
+    [/may open over IPv6/, /cannot evaluate/, REFUSED],
     [CLOSE_IPV6],
   ],
   [
     "a drop before the translation",
     { more: "*raw\n:PREROUTING ACCEPT [0:0]\n-A PREROUTING -p tcp -m tcp --dport 8080 -j DROP\nCOMMIT", ip6: "" },
-    [/would open over IPv6.*iptables raw/, REFUSED],
-    [CLOSE_IPV6],
+    [],
   ],
   [
     "a public port with a banned client",

@@ -18,6 +18,8 @@ export interface PublishedPort {
   readonly today: Target | undefined;
   /** Whether docker-proxy serves IPv6 clients, which it does in host mode only. */
   readonly hasIpv6: boolean;
+  /** Whether a label of its service chooses the IPv6 clients or their way, so that the relay will not follow the rules for IPv4. */
+  readonly hasIpv6Label?: boolean;
 }
 
 export interface FirewallFacts {

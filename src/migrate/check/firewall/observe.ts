@@ -16,7 +16,9 @@ import { interfaceAddresses } from "../../../firewall/native-ports.js";
 import { readIfExists } from "../../../host/missing-file.js";
 import { TASK_LABEL } from "../../../model/labels/spec-labels.js";
 import { bareAddress } from "../../../model/network/address.js";
+import { ALLOW_FROM_LABEL } from "../../../model/network/allow-lists.js";
 import { networkOfNode, predefinedNetwork } from "../../../model/network/node-local-networks.js";
+import { asksForNativeIpv6 } from "../../../model/ports/native-ipv6.js";
 import { PROTOCOLS } from "../../../model/ports/ports.js";
 import { allowedHosts } from "../../bound-volumes.js";
 import type { Survey } from "../../survey.js";
@@ -85,7 +87,7 @@ export async function observeFirewall(host: ThisHost, survey: Survey | undefined
     ...(survey && oldBridge
       ? portsOfServices(survey, host.nodeId, [oldBridge, engineBridge], PublishMode.INGRESS)
       : []),
-  ];
+  ].map((port) => (hasIpv6Label(survey, port) ? { ...port, hasIpv6Label: true } : port));
   // Another finding refuses a host without a free subnet.
   const { subnet = BRIDGE_SUBNETS[0]! } = await futureGateway(host);
   return {
@@ -138,6 +140,14 @@ function portsOfTask({ Id, Ports }: ListedContainer, { name, network }: Attachme
       today: { link: name, address: bareAddress(address), port: targetPort },
     };
   });
+}
+
+function hasIpv6Label(survey: Survey | undefined, { protocol, port }: PublishedPort): boolean {
+  return (survey?.services ?? []).some(
+    ({ spec, endpoint }) =>
+      (asksForNativeIpv6(spec) || spec?.annotations?.labels[ALLOW_FROM_LABEL] !== undefined) &&
+      endpoint?.ports.some((one) => one.publishedPort === port && one.protocol === PROTOCOLS[protocol]),
+  );
 }
 
 /** Reads the ports of the routing mesh from the rules that translate them. */

@@ -13,6 +13,7 @@ import {
   rangesOn,
   unclearRules,
 } from "../../../firewall/outcome.js";
+import { type RelayClosure, relayClosures } from "../../../firewall/relay-closures.js";
 import { formatIp, type IpRange, rangeOf } from "../../../model/network/address.js";
 import type { RuleUse } from "./bridge-uses.js";
 import { closeCommands, openCommands } from "./commands.js";
@@ -44,6 +45,14 @@ interface FirewallComparison {
   readonly ipv6: readonly ObservedFirewall[];
 }
 
+interface Ipv4Comparison {
+  readonly link: string;
+  readonly changes: readonly PortChange[];
+  /** What becomes of them today. */
+  readonly forStrangers: Outcome;
+  readonly isClosedToday: boolean;
+}
+
 /** @param copied the rules whose copies for the new bridge the operator is told to add */
 export function portChanges(facts: FirewallFacts, copied: readonly RuleUse[]): readonly PortChange[] {
   const { rules, oldBridge, newBridge, defaultBridge, hostAddresses } = facts;
@@ -60,13 +69,17 @@ export function portChanges(facts: FirewallFacts, copied: readonly RuleUse[]): r
     const compared = hostAddresses
       .filter((one) => familyOf(one) === 4)
       .map((one) => compareIpv4(comparison, port, one));
-    const isNewOnIpv6 = !port.hasIpv6 && port.protocol !== "sctp";
+    const closure = closureOfRelay(comparison, port);
+    // The commands will open the port again for the clients that reach it today.
+    const staysClosed = closure?.isForAll && compared.every(({ isClosedToday }) => isClosedToday);
+    const isNewOnIpv6 = !port.hasIpv6 && port.protocol !== "sctp" && !staysClosed;
     const ofIpv6 = hostAddresses
       .filter((hostAddress) => isNewOnIpv6 && familyOf(hostAddress) === 6)
       .flatMap((hostAddress) => {
         const onLink = compared.filter(({ link }) => link === hostAddress.link);
         const today = (onLink.length > 0 ? onLink : compared).map(({ forStrangers }) => forStrangers);
-        return compareIpv6(comparison, port, hostAddress, today);
+        // A relay that is closed to strangers still serves private addresses.
+        return compareIpv6(comparison, port, hostAddress, closure ? [] : today);
       });
     return [...compared.flatMap(({ changes }) => changes), ...ofIpv6];
   });
@@ -81,7 +94,7 @@ function compareIpv4(
   comparison: FirewallComparison,
   port: PublishedPort,
   hostAddress: InterfaceAddress,
-): { readonly link: string; readonly changes: readonly PortChange[]; readonly forStrangers: Outcome } {
+): Ipv4Comparison {
   const { newBridge, hostAddresses } = comparison.facts;
   const { link } = hostAddress;
   const target = { link: newBridge.name, address: sandboxAddress(newBridge), port: port.targetPort };
@@ -123,10 +136,22 @@ function compareIpv4(
     ...commands(closeCommands, (range) => before(range).state === "closed" && copied(range).state !== "closed"),
     ...commands(openCommands, (range) => before(range).state === "open" && copied(range).state === "closed"),
   ];
-  return { link, changes, forStrangers: before(ranges.strangers) };
+  const isClosedToday = ranges.all.every((range) => before(range).state === "closed");
+  return { link, changes, forStrangers: before(ranges.strangers), isClosedToday };
 }
 
 type Lookup = (range: ClientRange) => Outcome;
+
+/** Returns what the moved node's relay will make of the rules for IPv4. */
+function closureOfRelay(
+  { facts: { hostAddresses, newBridge }, after, ipv6 }: FirewallComparison,
+  { protocol, port, targetPort, hasIpv6, hasIpv6Label }: PublishedPort,
+): RelayClosure | undefined {
+  if (protocol === "sctp" || hasIpv6 || hasIpv6Label) return undefined;
+  const bridgeSubnet = rangeOf(newBridge.subnet);
+  const host = { firewalls: { 4: after, 6: ipv6 }, hostAddresses, bridge: newBridge.name, bridgeSubnet };
+  return relayClosures(host, [{ protocol, port, count: 1, targetPort }])[0];
+}
 
 /** @param today what becomes of strangers over IPv4 */
 function compareIpv6(
