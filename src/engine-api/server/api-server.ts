@@ -16,7 +16,7 @@ import { ConnectionLimiter, rawError } from "./connection-limiter.js";
 import { type EngineProxy, refuseLoop } from "./engine-proxy.js";
 import type { Ping } from "./ping.js";
 import { type Access, type AccessCheck, mayRead } from "./read-only.js";
-import { engineFilter, engineReply } from "./reader-replies.js";
+import { checkReaderFilters, engineFilter, engineReply } from "./reader-replies.js";
 import { writeError, writeReply } from "./reply-writer.js";
 import { RequestBody } from "./request-body.js";
 import { parseTarget, Router, type Target } from "./router.js";
@@ -166,6 +166,7 @@ export class ApiServer {
       const access = await guard.checkAccess(socket);
       const { path } = parseTarget(request.url ?? "/");
       if (access !== "all" && !mayRead(request.method, path, request.url)) throw new ApiError(403, guard.refusal);
+      if (access !== "all") checkReaderFilters(request.url ?? "/");
       request.url = await withContainerId(this.#options.engine, request.url ?? "/");
       await this.#route(request, response, parseTarget(request.url), body, client, guard, access);
     } catch (error) {

@@ -7,12 +7,21 @@ import {
   scriptWithoutArguments,
   withoutArguments,
 } from "../../model/secrets/hidden-arguments.js";
-import { hidden, viewerContainerLabels, viewerLabels, viewerVariable } from "../../model/secrets/viewer-forms.js";
+import {
+  hidden,
+  labelFilterRefusal,
+  viewerContainerLabels,
+  viewerLabels,
+  viewerVariable,
+} from "../../model/secrets/viewer-forms.js";
+import { labelFilters } from "../../operations/filters.js";
 import { jsonText, parseJson } from "../json.js";
-import type { ApiReply } from "../route.js";
+import { ApiError, type ApiReply } from "../route.js";
+import { parseFilters } from "../swarm/filters.js";
 import { jsonOf } from "./backends.js";
 import type { EngineProxy, EngineRequest } from "./engine-proxy.js";
 import { wholeLines } from "./event-routes.js";
+import { parseTarget } from "./router.js";
 
 type Fields = Readonly<Record<string, unknown>>;
 type Values = Readonly<Record<string, string>>;
@@ -58,6 +67,20 @@ export function engineFilter(path: string, keepsEnvironment: boolean): ((reply: 
     "stream" in reply
       ? { ...reply, stream: shownLines(reply.stream, rules) }
       : { status: reply.status, body: shownJson(jsonOf(reply), rules) };
+}
+
+/** Refuses a filter whose match would confirm a guess of what the replies hide. @throws ApiError */
+export function checkReaderFilters(url: string): void {
+  // Older engines also split a query at semicolons, which clients escape in values.
+  const queries = [url, url.replaceAll(";", "&")].map((one) => parseTarget(one).query);
+  for (const query of queries) {
+    const filters = parseFilters({ query });
+    const labels = [...(filters.get("label") ?? []), ...(filters.get("label!") ?? [])];
+    const refusal = labelFilterRefusal(labels.flatMap((one) => Object.entries(labelFilters([one]))));
+    if (refusal) throw new ApiError(403, refusal);
+    if (filters.get("event")?.some((action) => EXEC.exec(action)?.[0]))
+      throw new ApiError(403, "the commands in events are hidden from this client; filter by the event's name alone");
+  }
 }
 
 /** Asks the engine in place of forwarding the request, so that the reply can be filtered. @throws ApiError */

@@ -78,7 +78,7 @@ export function payloadFilters(filters: Filters) {
 }
 
 /** Parses the parameter `filters`, whatever its keys are. @throws ApiError when it is malformed */
-export function parseFilters(call: ApiCall): ReadonlyMap<string, readonly string[]> {
+export function parseFilters(call: Pick<ApiCall, "query">): ReadonlyMap<string, readonly string[]> {
   const given = Object.entries(parse(call.query.get("filters") || "{}"));
   return new Map(given.map(([key, wanted]) => [key, valuesOf(wanted)]));
 }

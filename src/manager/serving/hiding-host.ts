@@ -16,6 +16,8 @@ import { BACKUPS, viewerBackupRun } from "../../diagnosis/sources/backups.js";
 import { DEPLOYMENTS } from "../../diagnosis/sources/deployments.js";
 import { HIDDEN_ANSWERS, type HiddenAnswer, hiddenAnswer } from "../../model/secrets/hidden-answers.js";
 import { previousReleaseSpec, withStoredValues } from "../../model/secrets/stored-values.js";
+import { labelFilterRefusal } from "../../model/secrets/viewer-forms.js";
+import { failureStatus, permissionDenied } from "../../rpc/status-error.js";
 import type { Store } from "../../store/store.js";
 
 type Host = Pick<Server, "addService">;
@@ -56,12 +58,22 @@ const REQUESTS: ReadonlyMap<string, Restore> = new Map([
   })),
 ]);
 
+/** Returns the labels by which a list is filtered, for the objects that have hidden ones. */
+const LABEL_FILTERS: ReadonlyMap<string, (request: Buffer) => Readonly<Record<string, string>> | undefined> = new Map(
+  [Control.listServices, Control.listTasks].map((method) => [
+    method.path,
+    (request: Buffer) => method.requestDeserialize(request).filters?.labels,
+  ]),
+);
+
 /** @param server gets services whose requests arrive as bytes, and whose responses are bytes when they come from the leader */
 export function hidingHost(server: Host, store: () => Store | undefined): Host {
   const find: FindService = (id) => store()?.view((read) => read.get("service", id));
   const hiding = (path: string, handler: Handler): Handler => {
-    const [restore, rule] = [REQUESTS.get(path), ANSWERS.get(path)];
+    const [restore, rule, labelsOf] = [REQUESTS.get(path), ANSWERS.get(path), LABEL_FILTERS.get(path)];
     return (call, answer) => {
+      const refusal = labelsOf && labelFilterRefusal(Object.entries(attempt(() => labelsOf(call.request!)) ?? {}));
+      if (refusal) return answer!(failureStatus(permissionDenied(refusal)));
       // The handler refuses a request that cannot be decoded.
       if (restore) call.request = attempt(() => restore(call.request!, find)) ?? call.request;
       if (!rule) return handler(call, answer);

@@ -216,6 +216,16 @@ export function viewerContainerLabels(labels: Values): Values {
   return Object.fromEntries(Object.entries(labels).map(([name, text]) => [name, shown(name, text)]));
 }
 
+/** Words why a client without full access may not filter by these labels: a match would confirm a guess of a hidden value. */
+export function labelFilterRefusal(wanted: readonly (readonly [name: string, value: string])[]): string | undefined {
+  const withCommands: readonly string[] = [PRE_START_LABEL, BACKUP_LABEL.dump, BACKUP_LABEL.load, PRIMARY_CHECK_LABEL];
+  const found = wanted.find(
+    ([name, value]) =>
+      value !== "" && (withCommands.includes(name) || isHookLabel(name) || isSecretHeader(name, value)),
+  );
+  return found && `the value of label ${found[0]} is hidden from this client; filter by the label's name alone`;
+}
+
 /** @param step a pre-start step or a hook */
 function viewerCommand<Step extends Pick<PreStartStep, "command" | "environment">>(step: Step): Step {
   const { command, environment } = step;
