@@ -252,8 +252,8 @@ const FEATURES: readonly Folder[] = [
   },
   {
     folder: "features/storage/standalone",
-    imports: `${CORE} volumes`,
-    reason: "only a container on the pinned copy is in the way",
+    imports: `${CORE} volumes cluster-images`,
+    reason: "only a container on the pinned copy is in the way, and no remedy opens a pushed database",
   },
   {
     folder: "features/tasks/sidecars",
@@ -262,8 +262,8 @@ const FEATURES: readonly Folder[] = [
   },
   {
     folder: "features/networks/allow-lists",
-    imports: `${CORE} ingress volumes`,
-    reason: "the lists cover pre-start steps, and public destinations include the proxy",
+    imports: `${CORE} ingress volumes cluster-images`,
+    reason: "the lists cover pre-start steps and pushed databases, and public destinations include the proxy",
   },
 ];
 

@@ -11,7 +11,8 @@ import { serviceSubject, tsctl } from "../wording.js";
 export function openDatabaseProblems({ services, openDatabases = [] }: ClusterSnapshot): readonly Problem[] {
   return [...Map.groupBy(openDatabases, ({ serviceId }) => services.get(serviceId))].flatMap(
     ([service, found]): Problem | [] => {
-      const open = databasePorts(service?.spec).filter((port) => found.some(({ key }) => key === portKey(port)));
+      // The leader has judged the image.
+      const open = databasePorts(service?.spec, true).filter((port) => found.some(({ key }) => key === portKey(port)));
       if (!service || open.length === 0) return [];
       return {
         ...problemAbout("database-open", serviceSubject(service), "database-open"),

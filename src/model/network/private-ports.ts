@@ -24,16 +24,19 @@ function openPorts(spec: Spec): readonly PortConfig[] {
   return spec?.endpoint?.ports.filter((port) => isOpenToAll(spec, port)) ?? [];
 }
 
-/** Returns the ports of a database server that only the default can keep from strangers. */
-export function databasePorts(spec: Spec): readonly PortConfig[] {
+/**
+ * Returns the ports of a database server that only the default can keep from strangers.
+ * @param isDatabaseImage whether the own command of the service's image starts a server, which only the leader knows
+ */
+export function databasePorts(spec: Spec, isDatabaseImage = false): readonly PortConfig[] {
   const ports = openPorts(spec);
-  return ports.length > 0 && spec?.task && isDatabaseServer(programOf(spec.task)) ? ports : [];
+  return ports.length > 0 && spec?.task && isDatabaseServer(programOf(spec.task), isDatabaseImage) ? ports : [];
 }
 
 /** Returns those of them that a change adds, or whose own restriction it removes. */
-export function newDatabasePorts(spec: Spec, before: Spec): readonly PortConfig[] {
+export function newDatabasePorts(spec: Spec, before: Spec, isDatabaseImage = false): readonly PortConfig[] {
   const known = new Set(openPorts(before).map(portKey));
-  return databasePorts(spec).filter((port) => !known.has(portKey(port)));
+  return databasePorts(spec, isDatabaseImage).filter((port) => !known.has(portKey(port)));
 }
 
 /** Returns the ports at which the default is in force. @param keys those of the ports for which it has begun */

@@ -12,6 +12,13 @@ export interface Program {
   readonly env: readonly string[];
 }
 
+/** What an image runs by itself. */
+export interface ImageCommand {
+  readonly entrypoint: readonly string[];
+  readonly args: readonly string[];
+  readonly env: readonly string[];
+}
+
 interface Database {
   /** Forks that open each other's files have one name. */
   readonly name: string;
@@ -73,6 +80,8 @@ const WRAPPER = /^(-|\w+=)|(^|\/)((a|ba|da)?sh|exec|env|then|else|tini|dumb-init
 const OTHER_USER = /\S*\b(?:gosu|su-exec|su(?: -)?|runuser -u) \S+/g;
 /** Matches the names of programs that work beside a server, often in its image and with its mounts. */
 const TOOL = /back(up|rest)|dump|restore|restic|borg|kopia|duplica|barman|wal-?[ge]|exporter|cron/;
+/** Matches the variables that the official images of databases pass on to those built from them. */
+const OFFICIAL_IMAGE = /^(PG|MYSQL|MARIADB|MONGO|REDIS|VALKEY)_(MAJOR|VERSION)=/;
 
 /** Returns the name of the database whose server a program is, if that keeps its data in the mount at a target. */
 export function databaseAt(program: Program, target: string): string | undefined {
@@ -83,9 +92,22 @@ export function databaseAt(program: Program, target: string): string | undefined
   )?.database.name;
 }
 
-/** Whether its image or its command shows that a program is a database's server. */
-export function isDatabaseServer(program: Program): boolean {
+/**
+ * Whether its image or its command shows that a program is a database's server.
+ * @param isDatabaseImage whether the image's own command is known to start one
+ */
+export function isDatabaseServer(program: Program, isDatabaseImage = false): boolean {
+  if (isDatabaseImage && keepsOwnCommand(program.words) && !isSentinel(program.words)) return true;
   return serversOf(program).some(({ isNamed }) => isNamed);
+}
+
+/** Whether an image's own command starts a database's server, whatever its name is. */
+export function startsDatabase({ entrypoint, args, env }: ImageCommand): boolean {
+  const script = entrypoint.length === 1 ? posix.basename(entrypoint[0]!) : "";
+  const isOfficial = script === "docker-entrypoint.sh" && env.some((text) => OFFICIAL_IMAGE.test(text));
+  // A script usually prepares something, and then runs its arguments.
+  const words = script.endsWith(".sh") && !TOOL.test(script) ? args : [...entrypoint, ...args];
+  return isDatabaseServer({ image: "", words, env: [] }, isOfficial && args.length > 0);
 }
 
 /** Whether only its variables suggest that a program is a database. An application often has those too. */
@@ -110,7 +132,7 @@ export function isUsualDirectory(path: string): boolean {
 /** Lists the databases whose server a program may be. Without `isNamed`, only its variables suggest so. */
 function serversOf(program: Program): readonly { readonly database: Database; readonly isNamed: boolean }[] {
   const { words, env } = program;
-  if (words.some((word) => /(^| )--sentinel\b/.test(word))) return [];
+  if (isSentinel(words)) return [];
   const commands = commandsOf(words);
   const image = shortName(program.image);
   const runs = (database: Database): boolean => {
@@ -122,6 +144,10 @@ function serversOf(program: Program): readonly { readonly database: Database; re
     database,
     isNamed: database.images.test(image) || commands.length > 0,
   }));
+}
+
+function isSentinel(words: readonly string[]): boolean {
+  return words.some((word) => /(^| )--sentinel\b/.test(word));
 }
 
 function namedDirectories({ words, env }: Program): readonly string[] {

@@ -13,6 +13,7 @@ import { STACK_LABEL } from "../../../src/model/labels/stack-labels.js";
 import { allowListOf, allowsClient } from "../../../src/model/network/allow-lists.js";
 import { listWarnings } from "../../../src/model/network/listed-ports.js";
 import { TAKEOVER_LABEL } from "../../../src/model/stacks/takeover-record.js";
+import { startsDatabase } from "../../../src/model/volumes/database-programs.js";
 import { snapshotOf } from "../../../src/operations/snapshot/cluster-snapshot.js";
 import { AGENT_LABELS } from "../../agent-labels.js";
 import { OPENING_ROLLBACK } from "../opening-rollback.js";
@@ -77,6 +78,25 @@ for (const [title, spec, stranger, lan] of [
     await untilAdmitted(cluster, LAN, lan);
     t.deepEqual(await reported(cluster), []);
     t.deepEqual((await objectsOf(cluster)).services[0]!.spec!.annotations!.labels, spec.annotations!.labels);
+  });
+}
+
+for (const [entrypoint, args, env, isDatabase] of [
+  [["docker-entrypoint.sh"], ["postgres"], [], true],
+  [["docker-entrypoint.sh"], ["/bin/sh", "-c", "redis-server --appendonly yes"], [], true],
+  [["docker-entrypoint.sh"], ["--skip-name-resolve"], ["MYSQL_MAJOR=8.4"], true],
+  [["/prepare.sh"], ["mongod"], [], true],
+  [["/usr/local/bin/etcd"], [], [], true],
+  [["docker-entrypoint.sh"], ["--inspect"], ["NODE_VERSION=26.0.0"], false],
+  [["docker-entrypoint.sh"], ["nginx", "-g", "daemon off;"], ["PG_MAJOR=15"], false],
+  [["docker-entrypoint.sh"], ["redis-server", "/etc/sentinel.conf", "--sentinel"], ["REDIS_VERSION=7.4.0"], false],
+  [["psql"], ["postgres"], ["PG_MAJOR=15"], false],
+  [["/backup.sh"], ["postgres"], ["PG_MAJOR=15"], false],
+  [["/entrypoint.sh"], [], ["PG_MAJOR=15"], false],
+  [[], [], [], false],
+] as const) {
+  test(`an image that runs "${[...entrypoint, ...args].join(" ")}" is ${isDatabase ? "a" : "no"} database`, (t) => {
+    t.is(startsDatabase({ entrypoint, args, env }), isDatabase);
   });
 }
 

@@ -19,6 +19,7 @@ import {
   ClusterImagesService,
   ImageContentService,
 } from "../../../src/api/generated/tswarm/v1/cluster_images.js";
+import { DatabasePortsService } from "../../../src/api/generated/tswarm/v1/database_ports.js";
 import {
   ResolveImages,
   ServiceImagesService,
@@ -26,6 +27,7 @@ import {
 } from "../../../src/api/generated/tswarm/v1/service_images.js";
 import { systemClock } from "../../../src/async/clock.js";
 import { LANES } from "../../../src/manager/features/monitoring/history/lanes.js";
+import { privateKeysOf } from "../../../src/manager/private-ports.js";
 import { PRE_START_LABEL } from "../../../src/model/hooks/pre-start.js";
 import { namedImages } from "../../../src/model/images/service-images.js";
 import { isDockerNode, isTswarmAgent, LOAD_BALANCER_LABEL } from "../../../src/model/labels/node-labels.js";
@@ -402,6 +404,36 @@ test("a service gets the digests and the platform of its images, and is refused 
   }
   const chosen = { labels: { [PLATFORMS_LABEL]: "linux/arm64" }, placement: { platforms: [arm.platform!] } };
   await bed.refused(bed.create(spec("wrong", app.name, chosen)), status.INVALID_ARGUMENT, /is for linux\/amd64/);
+});
+
+test("a new port is private if the image's own command starts a database, and stays so with later images", async (t) => {
+  const bed = await Bed.start(t, 1, 1);
+  const built = (tag: string, Cmd: readonly string[]) => {
+    const config = { Entrypoint: ["docker-entrypoint.sh"], Cmd, Env: ["PG_MAJOR=15"] };
+    return testImage(tag, [JSON.stringify({ config }), "layer"]);
+  };
+  const [server, web] = [built("shop_db:1", ["postgres"]), built("shop_web:1", ["pgweb"])];
+  for (const image of [server, web]) await bed.user.push(image);
+  const publishing = (name: string, image: TestImage, published: readonly number[], args: readonly string[] = []) => {
+    const ports = published.map((publishedPort) => ({ publishedPort, targetPort: 5432 }));
+    return ServiceSpec.fromPartial({ ...spec(name, image.name, { container: { args } }), endpoint: { ports } });
+  };
+  const keysOf = (id: string) => bed.view((read) => privateKeysOf(read, id));
+
+  const db = await bed.create(publishing("db", server, [5433]));
+  t.deepEqual(keysOf(db), ["5433/tcp"]);
+  await bed.update(db, publishing("db", web, [5433]));
+  t.deepEqual(keysOf(db), ["5433/tcp"]);
+  t.deepEqual(keysOf(await bed.create(publishing("tuned", server, [5434], ["-c", "fsync=off"]))), ["5434/tcp"]);
+  t.deepEqual(keysOf(await bed.create(publishing("client", server, [5435], ["psql", "postgres"]))), []);
+
+  const other = await bed.create(publishing("other", web, [5436]));
+  await bed.update(other, publishing("other", server, [5436]));
+  t.deepEqual(keysOf(other), []);
+  await bed.update(other, publishing("other", server, [5436, 5437]));
+  t.deepEqual(keysOf(other), ["5437/tcp"]);
+  const { ports } = await bed.user.call(DatabasePortsService.listOpen, {});
+  t.deepEqual(ports, [{ serviceId: other, key: "5436/tcp" }]);
 });
 
 test("a limited certificate pushes the images of its own services, and reaches no other", async (t) => {

@@ -12,6 +12,7 @@ import { clusterDigest, manifestDigest } from "../../../../model/images/cluster-
 import { isImageId } from "../../../../model/images/service-images.js";
 import { clientCertificates } from "../../../../model/labels/client-labels.js";
 import { counted } from "../../../../model/text/format.js";
+import { startsDatabase } from "../../../../model/volumes/database-programs.js";
 import { failedPrecondition, notFound, resourceExhausted, unavailable } from "../../../../rpc/status-error.js";
 import type { Cause } from "../../../../store/cause.js";
 import type { StoreReader } from "../../../../store/tables.js";
@@ -22,6 +23,7 @@ import type { FeatureContext } from "../../../feature.js";
 import type { RecordWriter } from "../../../resource-records.js";
 import type { BlobReplicator } from "./blob-replicator.js";
 import { bytesOf, type Place } from "./copy-plan.js";
+import { readCommand } from "./image-command.js";
 import { referencesOf, servicesByImage } from "./image-uses.js";
 import { checkPush, storedName } from "./push-checks.js";
 import { blobsOf, findImage, IMAGES, NAMES } from "./records.js";
@@ -98,16 +100,23 @@ async function commit(
   const name = storedName(push.name);
   const digest = manifestDigest(push.parts!);
   await replicator.listHolders(true);
-  await store.update((tx) => {
-    const image = IMAGES.get(tx, digest);
+  const complete = (read: StoreReader): StoredImage => {
+    const image = IMAGES.get(read, digest);
     if (!image) throw failedPrecondition(`the push of image ${name} has expired; push it again`);
-    const { length } = missingDigests(replicator, tx, push);
+    const { length } = missingDigests(replicator, read, push);
     if (length > 0)
       throw failedPrecondition(`the cluster is missing ${counted(length, "layer")} of image ${name}; push it again`);
+    return image;
+  };
+  const isDatabase =
+    store.view(complete).isDatabase ?? startsDatabase(await readCommand(replicator, store, push.parts!.config!));
+  await store.update((tx) => {
+    const image = complete(tx);
     checkNameCount(tx, name);
     const nowMs = store.clock.now();
     IMAGES.put(tx, {
       ...image,
+      isDatabase,
       isPrepared: false,
       pushedAt: timestampOf(nowMs),
       keptUntil: timestampOf(nowMs + KEEP_MS),

@@ -1,4 +1,5 @@
 /** The records of the cluster's images in the store: images, their names, and the nodes that hold their blobs. */
+import type { ServiceSpec } from "../../../../api/generated/docker/swarmkit/v1/specs.js";
 import {
   type Blob,
   ImageHolders,
@@ -7,6 +8,7 @@ import {
 } from "../../../../api/generated/tswarm/v1/cluster_images.js";
 import { clusterImageName, isClusterImage } from "../../../../model/images/cluster-images.js";
 import { parseImage } from "../../../../model/images/image-reference.js";
+import { containerOf } from "../../../../model/workload.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import { addExtension, Records, type RecordWriter } from "../../../resource-records.js";
 
@@ -33,6 +35,11 @@ export function findImage(read: StoreReader, text: string): StoredImage | undefi
   const digest = reference.digest ?? NAMES.get(read, clusterImageName(reference))?.digest;
   const image = digest === undefined ? undefined : IMAGES.get(read, digest);
   return image?.pushedAt && image;
+}
+
+/** Whether a service has a pushed image whose own command starts a database's server. */
+export function hasDatabaseImage(read: StoreReader, spec: ServiceSpec | undefined): boolean {
+  return findImage(read, containerOf(spec?.task)?.image ?? "")?.isDatabase === true;
 }
 
 export function blobsOf({ parts }: Pick<StoredImage, "parts">): readonly Blob[] {

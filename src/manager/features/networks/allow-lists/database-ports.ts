@@ -28,6 +28,7 @@ import type { FeatureUse, ReturningHost } from "../../../docker-guards/feature-u
 import { PRIVATE_PORTS, privateKeysOf, servicesWithPrivatePorts } from "../../../private-ports.js";
 import { addExtension } from "../../../resource-records.js";
 import { isNodeLost } from "../../../task-rules/task-life.js";
+import { hasDatabaseImage } from "../../images/cluster-images/records.js";
 import { lacksLists } from "./assignments.js";
 
 export const DATABASE_PORTS: AdmissionStep = {
@@ -56,7 +57,7 @@ export function noteDatabasePorts({ writes, read, ...run }: DryRun): readonly st
 
 export function openDatabasePorts(read: StoreReader): readonly OpenDatabasePort[] {
   return read.all("service").flatMap(({ id: serviceId, spec }) => {
-    const keys = databasePorts(spec).map(portKey);
+    const keys = databasePorts(spec, hasDatabaseImage(read, spec)).map(portKey);
     return keys.filter((key) => !privateKeysOf(read, serviceId).includes(key)).map((key) => ({ serviceId, key }));
   });
 }
@@ -105,7 +106,7 @@ function admitsText(ports: readonly PortConfig[]): string {
 function beginningPorts(write: ServiceWrite, read: StoreReader): readonly PortConfig[] {
   const { spec, stored } = write;
   if (isRollback(write)) return returningPorts(write, read);
-  const ports = newDatabasePorts(spec, stored?.spec);
+  const ports = newDatabasePorts(spec, stored?.spec, hasDatabaseImage(read, spec));
   if (ports.length === 0 || isUndo(write) || !mayBeginAccessDefault(read)) return [];
   return isTakenOver(write, read) ? [] : ports;
 }
@@ -117,7 +118,7 @@ function returningPorts(
 ): readonly PortConfig[] {
   const own = privateKeysOf(read, serviceId);
   const continued = continuedPorts(stored?.spec?.endpoint?.ports ?? [], spec.endpoint?.ports ?? []);
-  return databasePorts(spec).filter((port) => {
+  return databasePorts(spec, hasDatabaseImage(read, spec)).filter((port) => {
     const present = continued(port);
     if (own.includes(portKey(port))) return false;
     return present ? own.includes(portKey(present)) : privateKeys.includes(portKey(port));

@@ -30,6 +30,7 @@ import { nameKey, type StoreReader } from "../../../../store/tables.js";
 import { hostnameOf } from "../../../calls/names.js";
 import type { SpecChange } from "../../../control/hooks.js";
 import { isOnNode, isWanted } from "../../../task-rules/task-life.js";
+import { hasDatabaseImage } from "../../images/cluster-images/records.js";
 
 /** Nodes leave this address to the host's programs, unless a port names it. */
 const SECOND_LOOPBACK = "127.0.0.2";
@@ -95,7 +96,7 @@ export function takenPortText(
     if (!clash) continue;
     const isFree = (address: string) => clashesOf({ ...opened, addresses: [address] }).length === 0;
     const canRestrict = clash.socket.address !== UNKNOWN_ADDRESS && localNetworkOf(spec, read) === undefined;
-    return clashText(clash, canRestrict ? otherAddresses(clash, spec).find(isFree) : undefined);
+    return clashText(clash, canRestrict ? otherAddresses(clash, spec, read).find(isFree) : undefined);
   }
   return undefined;
 }
@@ -175,10 +176,11 @@ function leavesHostNetwork(task: Task, read: StoreReader, { changes, removedIds,
 }
 
 /** Lists the addresses to propose. None opens a port to more clients than it would have had. */
-function otherAddresses({ opened, node }: Clash, { task }: ServiceSpec): readonly string[] {
+function otherAddresses({ opened, node }: Clash, spec: ServiceSpec, read: StoreReader): readonly string[] {
   const own = reportedAddresses(node)?.find(({ address }) => address === node.status?.addr)?.address;
   // An address replaces the default that keeps a database's port private.
-  const opensDatabase = own && task && isPublicAddress(own) && isDatabaseServer(programOf(task));
+  const opensDatabase =
+    own && spec.task && isPublicAddress(own) && isDatabaseServer(programOf(spec.task), hasDatabaseImage(read, spec));
   const isSuitable = own && !own.includes(":") && !opened.addresses && !opensDatabase;
   return [...(isSuitable ? [own] : []), LOCALHOST, SECOND_LOOPBACK];
 }
