@@ -175,10 +175,7 @@ test("the proxy's ports cannot be newly published on its nodes while the ingress
     );
   t.throws(check(running, MESH, HOST), { message: /^port 443 is used by the HTTPS proxy/ });
   t.notThrows(check(running, MESH, MESH));
-  t.throws(check(running, HOST), { message: /^port 80 is used by the HTTPS proxy/ });
-  t.notThrows(check(running, HOST, HOST));
-  const task = { placement: { constraints: ["node.labels.edge!=true"] } };
-  t.notThrows(check(running, ServiceSpec.fromPartial({ ...HOST, task })));
+  t.notThrows(check(running, HOST));
   t.notThrows(check(off, MESH));
 });
 

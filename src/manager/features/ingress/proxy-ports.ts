@@ -3,23 +3,19 @@
  * the kernel forwards them before any socket sees them. The module is pure.
  */
 
-import type { Node, Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import {
   type PortConfig,
   PortConfig_Protocol as Protocol,
   PortConfig_PublishMode as PublishMode,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { nodeMatches } from "../../../model/constraint.js";
 import { PROXY_PORTS } from "../../../model/ingress/proxy-ports.js";
 import { failedPrecondition } from "../../../rpc/status-error.js";
 import { portKey, type StoreReader } from "../../../store/tables.js";
 import type { ServiceWrite } from "../../control/hooks.js";
-import { isOwnChoice } from "../../control/own-choice.js";
 import { demandOf } from "../../scheduler/demand.js";
-import { readConstraints } from "../../scheduler/requirements.js";
 import { portsOf } from "../../task-rules/port-needs.js";
 import { isNodeLost, isOnNode, isWanted } from "../../task-rules/task-life.js";
-import { isProxyNode } from "./proxy-nodes.js";
 import { ingressSettings } from "./settings.js";
 
 const keyOf = (publishedPort: number) => portKey({ publishedPort, protocol: Protocol.TCP });
@@ -52,14 +48,12 @@ export function clashText({ serviceName, port, nodeId }: PortClash): string {
 }
 
 /**
- * Refuses to newly publish one of the proxy's ports while the ingress is enabled: in the routing mesh, or in host mode on a node of the proxy.
+ * Refuses to newly publish one of the proxy's ports in the routing mesh while the ingress is enabled.
  * @throws StatusError (FAILED_PRECONDITION)
  */
-export function checkProxyPorts(write: ServiceWrite, read: StoreReader): void {
-  const [ports = [], known = []] = [write.spec, write.stored?.spec].map((spec) => spec?.endpoint?.ports);
-  const has = (port: number, some: readonly PortConfig[]) => some.some((one) => portKey(one) === keyOf(port));
-  const taken = PROXY_PORTS.find((port) =>
-    isInMesh(port, ports) ? !isInMesh(port, known) : has(port, ports) && !has(port, known) && meetsProxy(write, read),
+export function checkProxyPorts({ spec: { endpoint }, stored }: ServiceWrite, read: StoreReader): void {
+  const taken = PROXY_PORTS.find(
+    (port) => isInMesh(port, endpoint?.ports) && !isInMesh(port, stored?.spec?.endpoint?.ports),
   );
   if (taken === undefined || !ingressSettings(read).isEnabled) return;
   throw failedPrecondition(
@@ -67,13 +61,6 @@ export function checkProxyPorts(write: ServiceWrite, read: StoreReader): void {
       "either route the service with the labels tswarm.http.host and tswarm.http.port, or publish another port; " +
       'to turn the proxy off for all services, run "tsctl ingress disable"',
   );
-}
-
-function meetsProxy(write: ServiceWrite, read: StoreReader): boolean {
-  const settings = ingressSettings(read);
-  const constraints = readConstraints(write.spec.task?.placement?.constraints ?? []) ?? [];
-  const isShared = (node: Node) => isProxyNode(settings, node) && nodeMatches(constraints, node);
-  return isOwnChoice(write, read) && read.all("node").some(isShared);
 }
 
 function isInMesh(port: number, ports: readonly PortConfig[] = []): boolean {
