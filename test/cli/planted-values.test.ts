@@ -175,7 +175,7 @@ test("no RPC tells a read-only or a limited certificate a planted value", async 
   const reads = methods.filter(({ name }) => /^(Get|List|Plan|Read)|^Watch$/.test(name));
   t.deepEqual(await showing(await connectAs(t, cluster, "client"), reads), [
     ...["GetConfig", "GetService", "GetTask", "ListConfigs", "ListRevisions", "ListServices", "ListTasks"],
-    ...["PlanRollback", "ReadVariables", "Watch"],
+    ...["PlanRollBack", "PlanRollback", "ReadVariables", "Watch"],
   ]);
   for (const kind of ["reader", "limited"] as const) {
     t.deepEqual(await showing(await connectAs(t, cluster, kind), methods), [], kind);
