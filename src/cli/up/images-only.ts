@@ -31,7 +31,7 @@ import { withUnapplied } from "./unapplied.js";
 
 /** The flags of `up` that are about other things than images. */
 const OTHER_FLAGS = [
-  ...["--remove-orphans", "--take-over", "--accept-overrides", "--allow-empty-volumes"],
+  ...["--remove-orphans", "--take-over", "--accept-overrides", "--allow-empty-volumes", "--apply-ignored-keys"],
   ...["--follow", "--keep", "--copy-once", "--start-empty", "--take-owners", "--renew-anon-volumes"],
 ];
 

@@ -1,5 +1,6 @@
 /** Implements `tsctl up`: observes the project and the cluster, plans by the stages, and submits the plan. */
 
+import { APPLY_FLAG } from "../../model/stacks/ignored-by-docker.js";
 import { type Connection, hasStatus } from "../../operations/connection.js";
 import { Status } from "../../operations/rpc-status.js";
 import { readLiveObjects } from "../../rollout/plan/live-stack.js";
@@ -190,7 +191,8 @@ export const UP_COMMAND: CommandDefinition = {
       .option("--images-only", "Change only the images of deployed services; a limited client certificate needs this")
       .option("--with-registry-auth", "Send registry credentials to the nodes")
       .option("--resolve-image <when>", "Resolve image digests: always, changed or never (default: changed)")
-      .option("--prune", "The same as --remove-orphans");
+      .option("--prune", "The same as --remove-orphans")
+      .option(APPLY_FLAG, "Replace the networks whose settings in the files earlier deployments ignored");
     addDeploymentFlags(command);
     addWaitFlags(command, "Has no effect: up never attaches to the services", "15s")
       .option("--wait", "Has no effect: up waits until the services are running and healthy, unless you add --no-wait")
@@ -214,6 +216,7 @@ export const UP_COMMAND: CommandDefinition = {
       command,
       "--resolve-image",
       "--prune",
+      APPLY_FLAG,
       "--keep-images",
       "--strict",
       "--ignore-budget",

@@ -40,6 +40,10 @@ async function start(t: ExecutionContext) {
       write(network, web);
       return tsctl("stack", "deploy", "--detach", ...own, ...flags, "shop");
     },
+    up(network: string, ...flags: readonly string[]) {
+      write(network, "image: a");
+      return tsctl("up", "--no-wait", "--resolve-image", "never", "-f", path, "-p", "shop", ...flags);
+    },
     diff(network: string) {
       write(network, "image: a");
       return tsctl("stack", "diff", ...own, "shop");
@@ -112,6 +116,16 @@ test("an older network is replaced only on request, and holds up no new image", 
   t.regex(hotfix.text, /warning: network shop_default is not changed/);
   t.false(network().spec!.internal);
   t.is((await deploy(INTERNAL, "image: b", "--apply-ignored-keys")).status, 0);
+  t.true(network().spec!.internal);
+});
+
+test("up takes the flag that its refusal of an older network names", async (t) => {
+  const { up, network, store } = await start(t);
+  t.like(await up(""), { status: 0 });
+  await store.update((tx) => tx.remove("extension", FOLLOWED_NETWORKS));
+  t.regex((await up(INTERNAL)).text, /nothing was changed: .*--apply-ignored-keys/);
+  const { status, text } = await up(INTERNAL, "--apply-ignored-keys");
+  t.is(status, 0, text);
   t.true(network().spec!.internal);
 });
 
