@@ -1,7 +1,9 @@
 /** Lists the parts of a task that may hold a password, so that a node and a recovered leader can compare them. The module is pure. */
+
 import { createHash } from "node:crypto";
 import type { TaskSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { ProjectValue_Kind as Kind, type ProjectValue } from "../api/generated/tswarm/v1/replaced_values.js";
+import { variableName } from "./secrets/variable-name.js";
 import { isArchiveSecret } from "./stacks/project-files.js";
 import { firstFew } from "./text/format.js";
 import { containerOf, readWorkload } from "./workload.js";
@@ -16,7 +18,7 @@ export function taskValues(task: TaskSpec | undefined): readonly ProjectValue[] 
   const { env, secrets } = readWorkload(task).settings;
   const { command = [], args = [] } = containerOf(task) ?? {};
   return [
-    ...env.map((entry) => digested(Kind.ENVIRONMENT, entry.split("=", 1)[0]!, entry)),
+    ...env.map((entry) => digested(Kind.ENVIRONMENT, variableName(entry), entry)),
     ...secrets
       .filter(({ secretName: name }) => !isArchiveSecret({ kind: "secret", name }))
       .map(({ secretName, target }) => digested(Kind.SECRET, target?.value.name ?? "", secretName)),

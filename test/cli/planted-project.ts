@@ -20,7 +20,7 @@ export function composeFile(value: string, image = IMAGE): string {
     image,
     entrypoint: ["serve", value],
     command: [value],
-    environment: { KEY: value },
+    environment: [`KEY=${value}`, `MISTYPED:${value}`],
     healthcheck: { test: `KEY=${value} check` },
     labels: { "com.tswarm.primary-check": `check ${value}` },
     pre_start: [step],

@@ -2,6 +2,7 @@
  * Lists the differences between two specifications of a service, in the words of tsctl's flags. Environment values, commands, options of volumes
  * and of log drivers, and credentials never appear in them. The module is pure.
  */
+
 import {
   type ContainerSpec,
   ContainerSpec_Isolation as Isolation,
@@ -29,6 +30,7 @@ import type { FieldChange } from "../../api/generated/tswarm/v1/history.js";
 import { asWritten, recordsOf, recordText } from "../images/service-images.js";
 import { type PortRange, portRanges, publishedText, targetText } from "../ports/port-ranges.js";
 import { changeWithoutCommand } from "../secrets/hidden-arguments.js";
+import { variableName } from "../secrets/variable-name.js";
 import { serviceNetworks } from "../service-spec.js";
 import { BY_HAND_LABEL, DEFAULTS_LABEL, OVERRIDES_LABEL } from "../stacks/compose-meaning.js";
 import { NANO } from "../text/amount.js";
@@ -138,7 +140,7 @@ function addContainer(fields: Fields, container: ContainerSpec): void {
 }
 
 function addSettings(fields: Fields, settings: WorkloadSettings): void {
-  for (const entry of settings.env) fields.hide(`env ${entry.split("=", 1)[0]}`, entry);
+  for (const entry of settings.env) fields.hide(`env ${variableName(entry)}`, entry);
   fields.set("workdir", settings.dir);
   fields.set("user", settings.user);
   fields.setList("group", settings.groups);

@@ -1,8 +1,10 @@
 /** Handles the specifications that come back from clients which have seen them with hidden values. The module is pure. */
+
 import { isDeepStrictEqual } from "node:util";
 import { type ContainerSpec, ServiceSpec, type TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { processRuntime, readWorkload } from "../workload.js";
 import { HIDDEN } from "./hidden-values.js";
+import { variableName } from "./variable-name.js";
 import { viewerSpec } from "./viewer-forms.js";
 
 /** Returns what a place is to have. Places are the parts of a specification in which `viewerSpec` may hide something. */
@@ -86,7 +88,7 @@ function mapSettings<Spec extends Pick<ContainerSpec, "command" | "env" | "healt
   const counts = new Map<string, number>();
   const env = spec.env.map((entry) => {
     // A variable may be set several times.
-    const name = entry.split("=", 1)[0]!;
+    const name = variableName(entry);
     const count = (counts.get(name) ?? 0) + 1;
     counts.set(name, count);
     return change(count === 1 ? `env ${name}` : `env ${name} (${count})`, entry);

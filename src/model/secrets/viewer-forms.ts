@@ -23,6 +23,7 @@ import { volumeKind } from "../volumes/volume-use.js";
 import { processRuntime, readWorkload } from "../workload.js";
 import { argumentsAfter, checkWithoutArguments, scriptWithoutArguments, withoutArguments } from "./hidden-arguments.js";
 import { errorWithOptions, errorWithoutValues, HIDDEN, stepValues, withoutValues } from "./hidden-values.js";
+import { variableName } from "./variable-name.js";
 
 type Values = Readonly<Record<string, string>>;
 
@@ -173,7 +174,8 @@ function viewerSettings<Spec extends Pick<ContainerSpec, "command" | "env" | "he
 
 /** @param entry such as "KEY=value" */
 export function viewerVariable(entry: string): string {
-  return entry.replace(/=.*/s, `=${HIDDEN}`);
+  const name = variableName(entry);
+  return name === entry ? entry : `${name}=${HIDDEN}`;
 }
 
 function viewerMount(mount: Mount): Mount {

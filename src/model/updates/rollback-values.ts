@@ -1,8 +1,10 @@
 /** The values of a service that a rollback can keep while all else goes back. The module is pure. */
+
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { SecretReference } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { HTTP_LABEL_PREFIX } from "../ingress/http-routes.js";
 import { isSwitchedOff } from "../ingress/http-settings.js";
+import { variableName } from "../secrets/variable-name.js";
 import { isArchiveSecret } from "../stacks/project-files.js";
 import { containerOf, processRuntime, readWorkload } from "../workload.js";
 import { withLabels } from "./closed-ways.js";
@@ -32,7 +34,7 @@ export function valuesOf(spec: ServiceSpec | undefined): ReadonlyMap<string, Ser
         ([name, text]) => name.startsWith(HTTP_LABEL_PREFIX) && name.endsWith(".basic-auth") && !isSwitchedOff(text),
       )
       .map(([name, content]) => ({ kind: "label" as const, name, content })),
-    ...env.map((content) => ({ kind: "variable" as const, name: variableOf(content), content })),
+    ...env.map((content) => ({ kind: "variable" as const, name: variableName(content), content })),
     ...Object.entries(settings)
       .filter(([, words]) => words.length > 0)
       .map(([name, words]) => ({ kind: "setting" as const, name, content: JSON.stringify(words) })),
@@ -51,7 +53,7 @@ export function withValueOf(source: ServiceSpec, spec: ServiceSpec, { kind, name
   const { command = [], args = [] } = containerOf(source.task) ?? {};
   const changed = {
     ...(kind === "secret" && { secrets: exchanged(own.secrets, from.secrets, fileOf) }),
-    ...(kind === "variable" && { env: exchanged(own.env, from.env, variableOf) }),
+    ...(kind === "variable" && { env: exchanged(own.env, from.env, variableName) }),
     ...(kind === "setting" && name === COMMAND && { command, args }),
     ...(kind === "setting" && name === HEALTH_CHECK && { healthcheck: from.healthcheck }),
   };
@@ -64,8 +66,4 @@ export function withValueOf(source: ServiceSpec, spec: ServiceSpec, { kind, name
 
 function fileOf({ target, secretName }: SecretReference): string {
   return target?.value.name ?? secretName;
-}
-
-function variableOf(entry: string): string {
-  return entry.split("=", 1)[0]!;
 }

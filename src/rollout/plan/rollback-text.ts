@@ -10,6 +10,7 @@ import { listWarnings } from "../../model/network/listed-ports.js";
 import { portRanges, publishedText } from "../../model/ports/port-ranges.js";
 import { portKey } from "../../model/ports/publish-label.js";
 import { openingWarnings } from "../../model/ports/publish-opening.js";
+import { variableName } from "../../model/secrets/variable-name.js";
 import { FILE_EDITS_LABEL, isArchiveSecret, pathOfArchive } from "../../model/stacks/project-files.js";
 import { formatEnum } from "../../model/text/format.js";
 import { readWorkload } from "../../model/workload.js";
@@ -86,7 +87,7 @@ function stepLines(step: RollbackStep, linesOf: typeof changeLines): readonly st
 function variableChanges({ live, spec }: RollbackStep): readonly FieldChange[] {
   const variablesOf = (one: ServiceSpec | undefined): ReadonlyMap<string, string> =>
     new Map([
-      ...readWorkload(one?.task).settings.env.map((entry) => [`env ${entry.split("=", 1)[0]}`, entry] as const),
+      ...readWorkload(one?.task).settings.env.map((entry) => [`env ${variableName(entry)}`, entry] as const),
       ...stepsOf(one).flatMap(({ environment = {} }, at) =>
         Object.entries(environment).map(([name, value]) => [`pre_start[${at}] env ${name}`, value] as const),
       ),

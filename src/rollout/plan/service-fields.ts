@@ -22,6 +22,7 @@ import { mountBackupLabels } from "../../model/backups/labels.js";
 import { DEFAULT_RESTART, DEFAULT_UPDATE } from "../../model/policy-defaults.js";
 import { portRanges, publishedText, targetText } from "../../model/ports/port-ranges.js";
 import { restartPolicyOf } from "../../model/schedules/labels.js";
+import { variableName } from "../../model/secrets/variable-name.js";
 import { isJob } from "../../model/service-spec.js";
 import {
   DEFAULTS_LABEL,
@@ -196,8 +197,8 @@ function* runtimeFields(task: TaskSpec | undefined, naming: ObjectNaming): Itera
   yield ["runtime", workload.kind === "container" ? "" : workload.kind];
   yield* lines("", rest as Json);
   for (const variable of env) {
-    const at = variable.indexOf("=");
-    yield at < 0 ? [`env ${variable}`, "unset"] : [`env ${variable.slice(0, at)}`, freeText(variable.slice(at + 1))];
+    const name = variableName(variable);
+    yield [`env ${name}`, name === variable ? "unset" : freeText(variable.slice(name.length + 1))];
   }
   yield ["hosts", listText([...hosts].sort())];
   yield* named("container label", labels);

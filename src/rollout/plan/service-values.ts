@@ -1,8 +1,10 @@
 /** Lists the values of a service that a stale checkout could bring back. tsctl and the leader must agree on them. */
+
 import { createHash } from "node:crypto";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { ProjectValue_Kind as Kind, type ProjectValue } from "../../api/generated/tswarm/v1/replaced_values.js";
 import { stackOf } from "../../model/labels/stack-labels.js";
+import { variableName } from "../../model/secrets/variable-name.js";
 import { isArchiveSecret } from "../../model/stacks/project-files.js";
 import { containerOf, readWorkload } from "../../model/workload.js";
 import { routeSecrets } from "./payload-versions.js";
@@ -46,7 +48,7 @@ export function valuesOfService(spec: ServiceSpec, findSecret: FindSecret): read
     ...routeSecrets(stackOf({ spec }) ?? "", spec).flatMap((name) => findSecret(name) ?? []),
   ];
   return [
-    ...env.map((entry) => projectValue(Kind.ENVIRONMENT, entry.split("=", 1)[0]!, entry)),
+    ...env.map((entry) => projectValue(Kind.ENVIRONMENT, variableName(entry), entry)),
     ...contents.map(({ name, data }) => projectValue(Kind.SECRET, name, data)),
     ...(command.length + args.length > 0 ? [projectValue(Kind.COMMAND, "", JSON.stringify([command, args]))] : []),
   ];
