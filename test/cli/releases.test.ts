@@ -30,7 +30,7 @@ test("a rollback shows its plan, needs consent, returns all services, and is a r
     "-d -m first",
   );
   await deploy(pair(2, { secrets: ["key"], environment: { A: "hunter2" } }), "-d", "two");
-  const { stdout } = await succeed("stack rollback --dry-run shop");
+  const { stdout } = await succeed("stack rollback --allow-opening --dry-run shop");
   t.regex(stdout, /^roll back shop to release 1 \(first\)\nupdate service shop_web\n {2}image: web:2 → web:1\n/);
   t.regex(stdout, /^ {2}secret key: shop_key.2 → shop_key$/m);
   t.notRegex(stdout, /hunter2/);
@@ -40,16 +40,16 @@ test("a rollback shows its plan, needs consent, returns all services, and is a r
     "service shop_web opens the route shop.test/ again",
   ];
   t.true(stdout.endsWith(`${cautions.join("\n")}\n${DATA}`));
-  t.like(JSON.parse((await succeed("stack rollback --dry-run --format json shop")).stdout), {
+  t.like(JSON.parse((await succeed("stack rollback --allow-opening --dry-run --format json shop")).stdout), {
     release: 1,
     warnings: cautions,
   });
-  const unasked = await tsctl("stack rollback shop");
+  const unasked = await tsctl("stack rollback --allow-opening shop");
   t.like(unasked, { status: 2, stdout });
   t.regex(oneLine(unasked.stderr), /nothing was changed, .* add --yes/);
   t.deepEqual(images(), ["web:2", "worker:2"]);
 
-  await succeed("stack rollback -d --yes -m broken shop");
+  await succeed("stack rollback --allow-opening -d --yes -m broken shop");
   t.deepEqual(images(), ["web:1", "worker:1"]);
   t.deepEqual(await history("{{.Release}},{{.Message}}"), ["1,first", "2,", "3,rollback to 1: broken"]);
   t.regex((await succeed("service history shop_worker")).stdout, /rollback to release 1/);

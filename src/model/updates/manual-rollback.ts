@@ -49,6 +49,9 @@ export function manualRollback(
     : { spec: secured.spec, closed: [] };
   // One way in has replaced another, and the service would be left with neither.
   if (closed.length > 0 && [converged!, ...leaving].some((one) => hasOtherWay(one, earlier))) return closed[0]!;
+  // What an unfinished update has removed may be the mistake that is rolled back, or may have been closed on purpose.
+  const [doubtful] = converged && converged !== present ? withoutRemovedWays(reduced, present, others).closed : [];
+  if (doubtful !== undefined) return doubtful;
   let spec = reduced;
   const holders = others.flatMap((other) => takenFrom(other, reduced, converged) ?? []);
   for (const strict of [...holders, present, atSitesOf(reduced, present)]) {

@@ -70,6 +70,36 @@ test.serial("a rollback that cannot keep a port closed is refused", async (t) =>
   t.deepEqual(images(), ["web:2"]);
 });
 
+test.serial("a rollback is refused if an unfinished update has removed a port", async (t) => {
+  const { cluster, run, deploy, images, ports, service, untilBegun } = await start(t);
+  await run(deploy(web(1)));
+  await run("service update --detach --no-resolve-image --publish-rm 80 --image web:slow shop_web");
+  await untilBegun("web:slow");
+  const message = /would open port 8080\/tcp again.*--allow-opening/;
+  for (const line of [ROLLBACK, "service rollback --detach shop_web", "service rollback --detach --to 1 shop_web"])
+    t.regex(oneLine((await run(line, 1)).stderr), message);
+  const { id: serviceId, meta, spec } = service();
+  const request = { serviceId, serviceVersion: meta!.version, spec, rollback: Rollback.PREVIOUS };
+  await t.throwsAsync(cluster.connect(t).call(ControlService.updateService, request), { message });
+  t.deepEqual([images(), ports() ?? []], [["web:slow"], []]);
+  await run("service rollback --detach --allow-opening shop_web");
+  t.deepEqual([images(), ports()], [["web:1"], [8080]]);
+});
+
+test.serial(
+  "a port that an unfinished deployment has moved to another service does not count as removed",
+  async (t) => {
+    const { cluster, run, deploy, service, untilBegun } = await start(t);
+    await run(deploy({ ...web(1), api: app("api:1") }));
+    await run(deploy({ web: app("web:slow"), api: app("api:1") }, "--detach"));
+    await untilBegun("web:slow");
+    await cluster.until("the port is free", () => !service().endpoint?.ports.length);
+    await run(deploy({ web: app("web:slow"), api: app("api:2", { ports: ["8080:80"] }) }, "--detach"));
+    await untilBegun("api:2");
+    t.regex((await run("stack rollback --dry-run --to 1 shop")).stdout, /shop_web opens the port 8080\/tcp again/);
+  },
+);
+
 test.serial(
   "a service that is created again has its last list, and its ports are as private as they were",
   async (t) => {

@@ -81,6 +81,28 @@ for (const [name, [earlier, now, restored, other]] of Object.entries(ROLLBACKS))
   });
 }
 
+const UNFINISHED: Readonly<Record<string, Row>> = {
+  "is refused for a removed port": ["80:80 81:81", "80:80", { opens: "port 81/tcp" }],
+  "is refused for a removed route": [`${SITE} ${ADMIN}`, SITE, { opens: "route admin.test/" }],
+  "is refused where a route has replaced a port": ["8080:80", `${SITE} ${LOGIN}`, { opens: "port 8080/tcp" }],
+  "restores the number of a port": ["80:80", "81:80", "80:80"],
+  "restores the host of a route": [SITE, "http.host=b.test http.port=80", SITE],
+  "takes a port back from another service": ["80:80", "", "80:80", "80:8000"],
+  "removes an added port": ["80:80", "80:80 81:81", "80:80"],
+};
+
+for (const [name, [earlier, now, restored, other]] of Object.entries(UNFINISHED)) {
+  test(`during an update, a rollback by hand ${name}`, (t) => {
+    const others = other === undefined ? [] : [specOf(other, "other")];
+    const basis = { present: specOf(now), converged: specOf(earlier), others };
+    const result = manualRollback(basis, specOf(earlier), safeRollback);
+    t.deepEqual<unknown, unknown>(
+      typeof result === "string" ? { opens: result } : result.spec,
+      typeof restored === "string" ? specOf(restored) : restored,
+    );
+  });
+}
+
 const DEPLOYMENTS: Readonly<Record<string, readonly [before: string, byHand: string, file: string, result: string]>> = {
   "keeps a list": ["80:80", `80:80 ${LIST}`, "80:80", `80:80 ${LIST} stack.set-by-hand=tswarm.allow-from`],
   "replaces a list that the file names": ["80:80", `80:80 ${LIST}`, "80:80 allow-from=none", "80:80 allow-from=none"],

@@ -31,7 +31,7 @@ export function releaseBasis(
   const own: RollbackBasis = { ...(present ? basisOf(present) : { present: lastSpec(read, stack, name) }), stack };
   // A stack may have a thousand services, of which few get back a port or a route.
   const waysOf = (spec: ServiceSpec | undefined) => [spec?.endpoint?.ports ?? [], serviceRouting(spec)];
-  if (isDeepStrictEqual(waysOf(earlier), waysOf(own.converged))) return own;
+  if ([own.converged, own.present].every((spec) => isDeepStrictEqual(waysOf(earlier), waysOf(spec)))) return own;
   // The rollback may have taken a port from another service already. The last release still shows where it was.
   const last = releasesOf(read, release.stack).findLast(({ services }) => services.length > 0)!;
   const running = servicesOf(read, release.stack).map(({ spec }) => spec!);
