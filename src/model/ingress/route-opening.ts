@@ -99,6 +99,11 @@ function strictness(text: string | undefined): number {
   return text === undefined ? 1 : isSwitchedOff(text) ? 0 : 2;
 }
 
+/** Whether the labels of a route restrict it, whatever its policies do. */
+export function hasAccessRule(route: HttpRoute): boolean {
+  return guardsOf(route).some((guard) => RULE_KEYS.includes(guard));
+}
+
 /** Names what protects a route, or may: the contents of its policies are not known here. */
 function guardsOf(route: HttpRoute): readonly string[] {
   const settings: Labels = Object.assign({}, ...route.layers.filter((layer) => typeof layer !== "string"));

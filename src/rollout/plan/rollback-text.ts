@@ -4,11 +4,13 @@ import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.j
 import type { FieldChange } from "../../api/generated/tswarm/v1/history.js";
 import { ServiceRollback_Action as Action } from "../../api/generated/tswarm/v1/releases.js";
 import { stepsOf } from "../../model/hooks/pre-start.js";
-import { serviceRouting } from "../../model/ingress/http-routes.js";
+import { type HttpRoute, serviceRouting } from "../../model/ingress/http-routes.js";
+import { hasAccessRule } from "../../model/ingress/route-opening.js";
 import { STACK_IMAGE_LABEL } from "../../model/labels/stack-labels.js";
+import { isListed, isOpenToAll } from "../../model/network/list-ports.js";
 import { listWarnings } from "../../model/network/listed-ports.js";
 import { portRanges, publishedText } from "../../model/ports/port-ranges.js";
-import { portKey } from "../../model/ports/publish-label.js";
+import { type PortNumbers, portKey, restrictionOf } from "../../model/ports/publish-label.js";
 import { openingWarnings } from "../../model/ports/publish-opening.js";
 import { variableName } from "../../model/secrets/variable-name.js";
 import { FILE_EDITS_LABEL, isArchiveSecret, pathOfArchive } from "../../model/stacks/project-files.js";
@@ -112,7 +114,7 @@ function changeLines(change: FieldChange): readonly string[] {
   return [`  ${changeText(/^(secret|config) /.test(change.field) ? without(/source=|,id=\w+/g) : change)}`];
 }
 
-/** Names the secrets that go back, and the ports and routes that open. */
+/** Names the secrets that go back, and the ports and routes that return. */
 export function rollbackWarnings(steps: readonly RollbackStep[]): readonly string[] {
   return steps.filter(isWritten).flatMap(({ name, live, spec }) => {
     const gained = (list: (spec: ServiceSpec | undefined) => readonly string[]) =>
@@ -121,8 +123,12 @@ export function rollbackWarnings(steps: readonly RollbackStep[]): readonly strin
       ...gained(secretsOf)
         .filter((secret) => !isArchiveSecret({ kind: "secret", name: secret }))
         .map((secret) => `goes back to the earlier secret ${secret}`),
-      ...openedPorts(live?.spec, spec).map((port) => `opens the port ${port} again`),
-      ...gained(routesOf).map((route) => `opens the route ${route} again`),
+      ...returningPorts(live?.spec, spec),
+      ...gained(routesOf).map((route) =>
+        routesOf(spec, hasAccessRule).includes(route)
+          ? `serves the route ${route} again, with its access rules`
+          : `opens the route ${route} again`,
+      ),
     ]
       .map((text) => `service ${name} ${text}`)
       .concat(
@@ -137,13 +143,24 @@ function secretsOf(spec: ServiceSpec | undefined): readonly string[] {
   return readWorkload(spec?.task).settings.secrets.map(({ secretName }) => secretName);
 }
 
-function openedPorts(live: ServiceSpec | undefined, spec: ServiceSpec | undefined): readonly string[] {
+function returningPorts(live: ServiceSpec | undefined, spec: ServiceSpec | undefined): readonly string[] {
   const open = new Set(live?.endpoint?.ports.map(portKey));
   const gained = spec?.endpoint?.ports.filter((port) => !open.has(portKey(port))) ?? [];
-  return portRanges(gained).map((port) => portKey(port).replace(/^\d+/, publishedText(port)));
+  return [...Map.groupBy(gained, (port) => limitText(spec, port))].flatMap(([limit, ports]) =>
+    portRanges(ports).map((port) => {
+      const name = portKey(port).replace(/^\d+/, publishedText(port));
+      return limit ? `publishes the port ${name} again, ${limit}` : `opens the port ${name} again`;
+    }),
+  );
 }
 
-function routesOf(spec: ServiceSpec | undefined): readonly string[] {
-  const routes = serviceRouting(spec)?.routes ?? [];
+function limitText(spec: ServiceSpec | undefined, port: PortNumbers): string | undefined {
+  if (isOpenToAll(spec, port)) return undefined;
+  if (isListed(spec, port)) return "only for the clients in its allow list";
+  return `only on ${restrictionOf(spec).addressesOf(port)?.join(", ") || "the addresses in its label"}`;
+}
+
+function routesOf(spec: ServiceSpec | undefined, fits: (route: HttpRoute) => boolean = () => true): readonly string[] {
+  const routes = serviceRouting(spec)?.routes.filter(fits) ?? [];
   return routes.flatMap(({ hosts, paths }) => hosts.flatMap((host) => paths.map((path) => host + path)));
 }
