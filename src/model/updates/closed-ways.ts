@@ -36,6 +36,16 @@ export function withoutRemovedWays(
   return { spec: ofRoutes.spec, closed: [...ofPorts.closed, ...ofRoutes.closed] };
 }
 
+/** Takes the ports that an update only removes out of the label of addresses, if its client has left that as it was. */
+export function withoutClosedAddresses(before: ServiceSpec | undefined, after: ServiceSpec): ServiceSpec {
+  if (!before || before.annotations?.labels[PUBLISH_LABEL] !== after.annotations?.labels[PUBLISH_LABEL]) return after;
+  const { addressesOf, problem } = restrictionOf(before);
+  if (problem !== undefined || restrictionOf(after).problem === undefined) return after;
+  // A new port may be meant to have the addresses of the removed one.
+  if (!new Set(portKeysOf(after)).isSubsetOf(new Set(portKeysOf(before)))) return after;
+  return withLabels(after, { [PUBLISH_LABEL]: writeLabel(after.endpoint?.ports ?? [], addressesOf) });
+}
+
 /** Whether a specification has a port or a route for which another one has no counterpart. */
 export function hasOtherWay(spec: ServiceSpec, other: ServiceSpec): boolean {
   const isSameService = spec.annotations?.name === other.annotations?.name;

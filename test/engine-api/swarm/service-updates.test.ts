@@ -189,6 +189,30 @@ test("a client that drops the address of a port does not open it, and a rollback
   t.like(await update(database("127.0.0.1:5432"), "previous"), warned);
 });
 
+test("a client closes a port that has an address, and the other ports keep theirs", async (t) => {
+  const { user, create, read } = await start(t);
+  const portsOf = (numbers: readonly number[]) => ({
+    Ports: numbers.map((port) => ({ PublishedPort: port, TargetPort: port })),
+  });
+  const publish = async (...numbers: readonly number[]) => {
+    const { Version, Spec } = await read("web");
+    const body = { ...Spec, EndpointSpec: portsOf(numbers) };
+    const { status } = await user.ask("POST /services/web/update", { query: { version: String(Version.Index) }, body });
+    return [status, (await read("web")).Spec.Labels];
+  };
+  const Labels = { "tswarm.publish-on": "127.0.0.1:81,127.0.0.1:83" };
+  await create({
+    Name: "web",
+    Labels,
+    TaskTemplate: { ContainerSpec: { Image: IMAGE } },
+    EndpointSpec: portsOf([81, 83]),
+    Mode: { Replicated: { Replicas: 0 } },
+  });
+  t.deepEqual(await publish(81, 84), [400, Labels], "a new port does not open in place of a restricted one");
+  t.deepEqual(await publish(81), [200, { "tswarm.publish-on": "127.0.0.1:81/tcp" }]);
+  t.deepEqual(await publish(), [200, {}]);
+});
+
 test("a client drops a list of addresses only with tswarm.may-drop", async (t) => {
   const { user, create, read } = await start(t);
   const database = (Labels: Record<string, string>) => ({

@@ -59,7 +59,7 @@ test("no mistake leaves the port open, and a stored one does not keep the servic
     t,
     cluster.updateService(id, () => database(ONLY, 5433)),
     INVALID_ARGUMENT,
-    /does not publish/,
+    /does not publish; .*; change that label together with the ports$/,
   );
   await store.update((tx) => {
     tx.update("service", { ...tx.get("service", id)!, spec: database({ [PUBLISH_LABEL]: "nonsense" }) });

@@ -8,6 +8,7 @@ import { IngressService } from "../../../api/generated/tswarm/v1/ingress.js";
 import { ResolveImages, Writer } from "../../../api/generated/tswarm/v1/service_images.js";
 import { serviceRouting } from "../../../model/ingress/http-routes.js";
 import { unaskedOpening } from "../../../model/ports/publish-opening.js";
+import { withoutClosedAddresses } from "../../../model/updates/closed-ways.js";
 import { mayLoseProtection, unmeantDrop } from "../../../model/updates/protections.js";
 import { markedByHand, withRestrictionsByHand } from "../../../model/updates/set-by-hand.js";
 import { serverMounts } from "../../../model/volumes/server-mounts.js";
@@ -122,7 +123,8 @@ export const serviceHandlers: Handlers = {
       throw new ApiError(400, `invalid registryAuthFrom '${authFrom}'`);
     const connection = cluster.manager();
     const current = await findService(connection, call.params.id!);
-    const spec = withRestrictionsByHand(current.spec, await sentService(call, cluster, current.spec));
+    const sent = withoutClosedAddresses(current.spec, await sentService(call, cluster, current.spec));
+    const spec = withRestrictionsByHand(current.spec, sent);
     const isRollback = rollback === Rollback.PREVIOUS;
     // These guards are checked here, so that they hold under Docker's leader too.
     const opening = isRollback ? undefined : (unaskedOpening(current.spec, spec) ?? unmeantDrop(current.spec, spec));

@@ -14,10 +14,11 @@ export function checkPublishAddresses({ spec, stored: service }: ServiceWrite, r
   const stored = service?.spec;
   const label = spec.annotations?.labels[PUBLISH_LABEL];
   if (label === undefined) return;
-  const isKnown =
-    label === stored?.annotations?.labels[PUBLISH_LABEL] && isSameEndpoint(spec.endpoint, stored.endpoint);
+  const isSameLabel = label === stored?.annotations?.labels[PUBLISH_LABEL];
+  const isKnown = isSameLabel && isSameEndpoint(spec.endpoint, stored?.endpoint);
   const { problem } = restrictionOf(spec);
-  if (problem !== undefined && !isKnown) throw invalidArgument(problem);
+  if (problem !== undefined && !isKnown)
+    throw invalidArgument(isSameLabel ? `${problem}; change that label together with the ports` : problem);
   if (!restrictsPorts(spec)) return;
   const local = localNetworks(spec, read);
   if (local.length > 0 && !(isKnown && isDeepStrictEqual(local, localNetworks(stored, read)))) {
