@@ -164,7 +164,7 @@ test("integers are 64 bits wide, and each new ForceUpdate replaces the task", as
   t.notThrows(() => ServiceSpec.decode(ServiceSpec.encode(service!.spec!).finish()), "any release can read it");
 });
 
-test("a client that drops the address of a port does not open it, and a rollback that does says so", async (t) => {
+test("a client that drops the address of a port does not open it, and neither does a rollback", async (t) => {
   const { user, create, read } = await start(t);
   const database = (label?: string) => ({
     Name: "db",
@@ -186,7 +186,10 @@ test("a client that drops the address of a port does not open it, and a rollback
   t.regex(String(refused.body), /would open on all addresses; .* tswarm.publish-on=127.0.0.1:5432\/tcp; to open /);
   t.like(await update(database("0.0.0.0:5432")), warned);
   t.like(await update(database("127.0.0.1:5432")), { body: { Warnings: null } });
-  t.like(await update(database("127.0.0.1:5432"), "previous"), warned);
+  t.like(await update(database("127.0.0.1:5432"), "previous"), {
+    body: { Warnings: ["service db keeps the present label tswarm.publish-on, so that access stays restricted"] },
+  });
+  t.deepEqual((await read("db")).Spec.Labels, { "tswarm.publish-on": "127.0.0.1:5432/tcp" });
 });
 
 test("a client closes a port that has an address, and the other ports keep theirs", async (t) => {
