@@ -77,7 +77,12 @@ for (const [title, prod, flags, wanted] of [
   ["a service, which stays", `services: { backup: { ${IMAGE} } }`, "", undefined],
   ["a service, which is pruned", `services: { backup: { ${IMAGE} } }`, " --remove-orphans", /backup would not run/],
   ["a profile for a service", "services: { web: { profiles: [debug] } }", "", /shop_web would be deployed/],
-  ["an internal network", "networks: { default: { internal: true } }", "", undefined],
+  [
+    "an internal network",
+    "networks: { default: { internal: true } }",
+    "",
+    /shop_web would change: network shop_default/,
+  ],
   [
     "a variable that is missing too",
     "services: { db: { user: '${WHO:?}' } }",
