@@ -3,6 +3,7 @@ import { EventEmitter } from "node:events";
 import { Metadata, type MethodDefinition, type ServiceDefinition, status } from "@grpc/grpc-js";
 import { ControlService } from "../../src/api/generated/docker/swarmkit/v1/control.js";
 import { NodeRole } from "../../src/api/generated/docker/swarmkit/v1/types.js";
+import { AgentLinkService } from "../../src/api/generated/tswarm/v1/link.js";
 import { systemClock as clock } from "../../src/async/clock.js";
 import type { Log } from "../../src/log/log.js";
 import { ExternalAuthority } from "../../src/manager/ca/external/external-authority.js";
@@ -119,6 +120,15 @@ export class Leader implements Proposer {
       }),
     );
     return { accepted: true, applied };
+  }
+
+  /** Links a fake host for a moment, to say that it forwards no clients. */
+  publishNoRows(nodeId: string): void {
+    const call = Object.assign(new EventEmitter(), { metadata: new Metadata(), write: () => true, end: () => {} });
+    rememberCallContext({ path: AgentLinkService.link.path, metadata: call.metadata, peer: nodeId, isLocal: true });
+    this.work.services.links.link!(call as never, () => {});
+    call.emit("data", { message: { $case: "update", value: { complete: true, endpoints: [], removedIds: [] } } });
+    call.emit("cancelled");
   }
 
   /** Loses the writes and the calls in flight. */

@@ -66,6 +66,8 @@ export class SimulatedSite implements Site {
   readonly hosts: readonly Host[];
   readonly inspector: Inspector;
   readonly state: CommittedState;
+  /** Without this, a new leader waits for the hosts' rows in vain, and takes them for nodes that answer by earlier rules. */
+  publishesRows = true;
   readonly #random: SeededRandom;
   readonly #nodes: LeaderContext["caller"];
   #leader: Leader | undefined;
@@ -127,6 +129,7 @@ export class SimulatedSite implements Site {
     for (const host of this.hosts) {
       await admit(leader.store, host.id, NodeRole.WORKER);
       await host.connect(link);
+      if (this.publishesRows) leader.publishNoRows(host.id);
     }
     this.#leader = leader;
   }

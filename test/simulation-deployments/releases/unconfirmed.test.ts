@@ -1,4 +1,4 @@
-/** What clients do about nodes that have not confirmed a restriction. A new leader expects the links of all hosts, and no simulated host opens one. */
+/** What clients do about nodes that have not confirmed a restriction. */
 import type { ExecutionContext } from "ava";
 import { oneLine } from "../../../src/model/text/message-parts.js";
 import { type File, labelled, pulled } from "./files.js";
@@ -20,6 +20,7 @@ function fails(t: ExecutionContext, shop: Shop, { status, output }: Ending, list
 
 scenario("stack deploy, service update and docker fail while a node lacks a narrower list", async (t, shop) => {
   t.like(await shop.deploy(allowing("10.0.0.0/8")), { status: 0 });
+  shop.site.publishesRows = false;
   await shop.site.changeLeader(0);
   fails(t, shop, await shop.deploy(allowing("10.0.0.0/16")), "10.0.0.0/16");
   const update = ["service", "update", "--label-add", "tswarm.allow-from=10.0.0.0/24", "shop_db"];
@@ -34,6 +35,7 @@ scenario("stack deploy, service update and docker fail while a node lacks a narr
 scenario("up and a rollback fail while a node lacks a narrower list, but a new image passes", async (t, shop) => {
   await shop.given(allowing("10.0.0.0/16"));
   await shop.given(allowing("10.0.0.0/8"));
+  shop.site.publishesRows = false;
   await shop.site.changeLeader(0);
   fails(t, shop, await shop.tsctl("stack", "rollback", "--yes", "shop"), "10.0.0.0/16");
   fails(t, shop, await shop.up(allowing("10.0.0.0/24")), "10.0.0.0/24");
