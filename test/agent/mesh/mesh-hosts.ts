@@ -66,6 +66,16 @@ export class MeshHost {
     await this.ready();
   }
 
+  /** Stops the data plane during the work, so that it does not repair what the work changes in its namespaces. */
+  async whileStopped(work: () => Promise<void>): Promise<void> {
+    this.#process.kill("SIGSTOP");
+    try {
+      await work();
+    } finally {
+      this.#process.kill("SIGCONT");
+    }
+  }
+
   get pid(): number {
     return this.#process.pid!;
   }

@@ -188,9 +188,11 @@ kernelTest(
       }
       t.is(await ping(unruled, SHOP, 300), "silent");
       t.false(await isAnswered("tcp", "10.0.0.2", 8080), "the ingress sandbox does not balance");
-      hosts.run(unruled, ["ip", "route", "add", SHOP, "via", "10.0.0.2"]);
-      t.false(await isAnswered("tcp", SHOP, 8000), "nor does it forward");
-      hosts.run(unruled, ["ip", "route", "delete", SHOP]);
+      await first.whileStopped(async () => {
+        hosts.run(unruled, ["ip", "route", "add", SHOP, "via", "10.0.0.2"]);
+        t.false(await isAnswered("tcp", SHOP, 8000), "nor does it forward");
+        hosts.run(unruled, ["ip", "route", "delete", SHOP]);
+      });
 
       t.is(await ping(shop, hosts.client.address, 20_000), "answered", "a task without networks keeps its way out");
       t.is(await ping(second.sandbox("blog"), hosts.client.address, 300), "unreachable", "an internal one gains none");
