@@ -27,7 +27,7 @@ command -v ssh >/dev/null || bash scripts/setup/install-packages.sh openssh-clie
 }
 [[ " $* " != *" routing-mesh-release "* ]] || bash scripts/setup/install-packages.sh gcc libc6-dev
 
-[ "${TEST_ENGINE:-bookworm}" = bookworm ] || bash scripts/setup/fetch-engine.sh "$TEST_ENGINE"
+[[ "${TEST_ENGINE:-bookworm}" =~ ^(bookworm$|/) ]] || bash scripts/setup/fetch-engine.sh "$TEST_ENGINE"
 
 # Users run the packages' Node.js.
 usual_node="$(command -v node)"

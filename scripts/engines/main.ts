@@ -1,9 +1,9 @@
 /** `npm run engines`: runs the tests that use a Docker Engine on each combination, and ends with one line for each. */
 import { execFileSync, spawnSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { basename, join, resolve } from "node:path";
 import type { TapResult } from "../bed/tap.js";
-import { enginePath } from "../fabric/engine-choice.js";
+import { enginePath, isCurrentEngine, isEngineFolder } from "../fabric/engine-choice.js";
 import { BUILD } from "../fabric/programs.js";
 import { type Combination, DOCKER_TOOLS, type EnginesOptions, filesOf, parseOptions, USAGE } from "./options.js";
 import { type CombinationReport, runCombination } from "./run-combination.js";
@@ -38,7 +38,7 @@ function fetchPrograms(options: EnginesOptions): void {
     if (status !== 0) process.exit(1);
   };
   for (const release of new Set(options.combinations.map(({ release }) => release))) {
-    if (release !== "bookworm") fetch("fetch-engine.sh", release);
+    if (release !== "bookworm" && !isEngineFolder(release)) fetch("fetch-engine.sh", release);
   }
   const files = options.combinations.flatMap((combination) => filesOf(combination, options));
   if (files.some((file) => file.includes(DOCKER_TOOLS))) fetch("fetch-docker-tools.sh");
@@ -53,7 +53,7 @@ function titleOf({ release, store, kernel }: Combination): string {
 function judge({ results, planned, status }: CombinationReport, { release }: Combination): Outcome {
   const passed = results.filter(({ outcome }) => outcome === "passed").length;
   const later = results.filter(({ outcome, title }) => outcome === "skipped" && title.endsWith(NEEDS_LATER_ENGINE));
-  const failed = results.length - passed - (release === "forky" ? 0 : later.length);
+  const failed = results.length - passed - (isCurrentEngine(release) ? 0 : later.length);
   const isWhole = planned !== undefined && (status === 0 || failed > 0);
   return {
     line: `${passed} passed, ${failed} failed${isWhole ? "" : ", broken off"}`,
@@ -63,7 +63,7 @@ function judge({ results, planned, status }: CombinationReport, { release }: Com
 
 async function run(combination: Combination, options: EnginesOptions, signal: AbortSignal): Promise<Outcome> {
   const title = titleOf(combination);
-  const log = `${LOGS}/${Object.values(combination).join("-")}.log`;
+  const log = `${LOGS}/${basename(Object.values(combination).join("-"))}.log`;
   console.log(`\n${title}`);
   const folder = mkdtempSync(join(PROJECT, LOGS, "run-"));
   const begunMs = performance.now();

@@ -2,7 +2,14 @@
 import { existsSync, readdirSync } from "node:fs";
 import { join, relative, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { type EngineChoice, hasStore, RELEASES, STORES } from "../fabric/engine-choice.js";
+import {
+  type EngineChoice,
+  hasStore,
+  isCurrentEngine,
+  isEngineFolder,
+  RELEASES,
+  STORES,
+} from "../fabric/engine-choice.js";
 
 const KERNELS = ["host", "debian"] as const;
 
@@ -27,7 +34,7 @@ export interface EnginesOptions {
 export const USAGE = `usage: npm run engines -- [--engine E] [--store S] [--kernel K]
                           [--deployments] [--match TITLE] [FILE|FOLDER...]
 
-  --engine E     bookworm (Docker 20.10), trixie (26.1) or forky (28.5 or later)
+  --engine E     bookworm (Docker 20.10), trixie (26.1), forky (28.5 or later), or the absolute path of a folder with bin/dockerd
   --store S      the image store: classic, or containerd (not on bookworm)
   --kernel K     host: this machine's; debian: Debian's own in QEMU, with
                  cgroup v2 and the systemd driver
@@ -78,7 +85,8 @@ export function parseOptions(args: readonly string[], project: string): EnginesO
   });
   if (values.help) return undefined;
   const stores = chosen("store", values.store, STORES) ?? STORES;
-  const releases = chosen("engine", values.engine, RELEASES) ?? RELEASES;
+  const folders = values.engine?.filter(isEngineFolder) ?? [];
+  const releases = chosen("engine", values.engine, [...RELEASES, ...folders]) ?? RELEASES;
   const combinations = (chosen("kernel", values.kernel, KERNELS) ?? ["host" as const])
     .flatMap((kernel) => releases.flatMap((release) => stores.map((store) => ({ release, store, kernel }))))
     .filter(hasStore);
@@ -105,7 +113,7 @@ export function filesOf(combination: Combination, options: EnginesOptions): read
 
 /** Debian's kernel is left out: the clients are too large for an emulated machine. */
 function hasCurrentEngine({ release, kernel }: Combination): boolean {
-  return release === RELEASES.at(-1) && kernel === "host";
+  return isCurrentEngine(release) && kernel === "host";
 }
 
 function chosen<Value extends string>(

@@ -3,13 +3,13 @@
  * settings. It ends with the process that started it.
  */
 
-import { type ChildProcess, spawn } from "node:child_process";
+import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as wait } from "node:timers/promises";
 import { askEngine } from "./engine-api.js";
-import { chosenCgroupDriver, chosenEngine, enginePath } from "./engine-choice.js";
+import { chosenCgroupDriver, chosenEngine, chosenFirewallBackend, enginePath } from "./engine-choice.js";
 import { EngineHost } from "./engine-host.js";
 import { LoadAwareDeadline } from "./poll.js";
 
@@ -132,7 +132,7 @@ export class Engine {
     // containerd ends with dockerd, but may stay a zombie for a while if process 1 of the machine is slow to reap it. The next dockerd would take it
     // for a running one.
     rmSync(join(folder, "exec/containerd/containerd.pid"), { force: true });
-    chooseStore(this.configFile);
+    if (chosenEngine().release !== "bookworm") this.#applyChoices();
     const log = openSync(this.logFile, "a");
     const [program, ...args] = this.#host.command([
       "dockerd",
@@ -162,6 +162,20 @@ export class Engine {
     }
   }
 
+  /** Sets the image store and the back end before each start, since tests replace daemon.json, and an engine with another store sees none of its images and containers. */
+  #applyChoices(): void {
+    const written = JSON.parse(readFileSync(this.configFile, "utf8")) as EngineSettings;
+    const settings: EngineSettings = {
+      ...(chosenFirewallBackend() === "nftables" && { "firewall-backend": "nftables" }),
+      ...written,
+      features: { ...(written.features as object), "containerd-snapshotter": chosenEngine().store === "containerd" },
+    };
+    writeFileSync(this.configFile, `${JSON.stringify(settings, null, 2)}\n`);
+    if (settings["firewall-backend"] !== "nftables" || settings["ip-forward"] === false) return;
+    // With this back end, dockerd leaves forwarding to the administrator, and does not start without it.
+    execFileSync("ip", ["netns", "exec", this.#options.namespace, "sysctl", "--write", "net.ipv4.ip_forward=1"]);
+  }
+
   async #answers(): Promise<boolean> {
     try {
       await askEngine(this.socket, "GET", "/_ping");
@@ -182,13 +196,4 @@ export class Engine {
   #lastLines(): string {
     return readFileSync(this.logFile, "utf8").trimEnd().split("\n").slice(-LOG_LINES).join("\n");
   }
-}
-
-/** Sets the image store before each start, since tests replace daemon.json, and an engine with another store sees none of its images and containers. */
-function chooseStore(configFile: string): void {
-  const { release, store } = chosenEngine();
-  if (release === "bookworm") return;
-  const settings = JSON.parse(readFileSync(configFile, "utf8")) as { readonly features?: object };
-  const features = { ...settings.features, "containerd-snapshotter": store === "containerd" };
-  writeFileSync(configFile, `${JSON.stringify({ ...settings, features }, null, 2)}\n`);
 }

@@ -8,7 +8,7 @@ import { gzipSync } from "node:zlib";
 import { Client, credentials, Server, ServerCredentials, status } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
 import { listenTcp, openNamespace } from "../../../../netns/index.js";
-import { chosenEngine } from "../../../../scripts/fabric/engine-choice.js";
+import { isCurrentEngine } from "../../../../scripts/fabric/engine-choice.js";
 import { imageParts, makeImage } from "../../../../scripts/fabric/image.js";
 import { until } from "../../../../scripts/fabric/poll.js";
 import { BlobStore } from "../../../../src/agent/images/cluster/blob-store.js";
@@ -285,7 +285,7 @@ for (const [how, end] of Object.entries<(call: ReadCall, cancel: AbortController
   });
 }
 
-const withImageMounts = chosenEngine().release === "forky" ? slowTest : skipWithout("Docker 28: see npm run engines");
+const withImageMounts = isCurrentEngine() ? slowTest : skipWithout("Docker 28: see npm run engines");
 
 withImageMounts("an image of the cluster can be mounted", async (t) => {
   const executor = agent(t);
