@@ -12,6 +12,8 @@ import {
 } from "../../../firewall/relay-closures.js";
 import { INTERVAL_MS, LEGACY_TURNS } from "./forwarding-watch.js";
 
+const UNREADABLE = "the host's firewall, whose rules cannot be read";
+
 export class RelayWatch {
   readonly #bridge: string;
   readonly #onChange: (judged: JudgedPorts) => void;
@@ -28,10 +30,17 @@ export class RelayWatch {
 
   /** Watches these ports from now on. */
   follow(ports: readonly RelayedPort[]): JudgedPorts {
+    const known = new Set(this.#ports.map((one) => JSON.stringify(one)));
+    const closed = new Map(this.#closures.map((one) => [`${one.port}/${one.protocol}`, one]));
+    // A new port is closed until the rules have been read.
+    this.#closures = ports.flatMap((one) =>
+      known.has(JSON.stringify(one))
+        ? (closed.get(`${one.port}/${one.protocol}`) ?? [])
+        : { ...one, blockedBy: UNREADABLE, isForAll: false },
+    );
     this.#ports = ports;
     this.#version = "";
-    if (ports.length === 0) this.#closures = [];
-    else this.#read();
+    if (ports.length > 0) this.#read();
     return { ports, closures: this.#closures };
   }
 
