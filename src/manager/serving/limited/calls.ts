@@ -216,7 +216,9 @@ function checkDeployment({ networks, secrets, configs, services, removed }: Chec
       const stored = scope.shows(id) ? scope.read.get("service", id)?.spec : undefined;
       return stored && spec && otherChanges(stored, spec).length > 0;
     });
-    throw unchanged(error, isMoreThanImages ? "; to deploy the new images and nothing else, add --images-only" : "");
+    const advice =
+      '; to deploy the new images and nothing else, use "tsctl up" or "tsctl stack deploy" with --images-only';
+    throw unchanged(error, isMoreThanImages ? advice : "");
   }
 }
 
