@@ -7,6 +7,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { Service } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import type { StackChange } from "../api/generated/tswarm/v1/deployments.js";
+import { needsPortOf } from "../model/ports/port-clashes.js";
 import { forced, isJob } from "../model/service-spec.js";
 import { changesServices } from "../model/stacks/deployments.js";
 import { isStopped } from "../model/stacks/handover-stop.js";
@@ -170,11 +171,17 @@ export class RolloutPlanner {
       warnings: [...this.#applied.toleratedFailures.values()],
       handover: handover && serviceName(handover.predecessor!),
     };
+    const publishing = services.flatMap(({ name, spec }) => {
+      const present = named.get(name)?.service;
+      return spec && present?.endpoint?.ports.length && isNextOrApplied(name) ? present : [];
+    });
     // The writes are checked first, so that no old service is stopped for a write that would be refused.
-    const steps = [...this.#ready].map((service): RolloutStep => {
+    const steps = [...this.#ready].flatMap((service): RolloutStep | [] => {
       const present = named.get(service.name)?.service;
       const spec = specToWrite(service, this.#retries.get(service) ?? service.spec!, present);
-      return { kind: "write", service, present: service.before && present, spec };
+      // A port that moves within the stack is free once its former service is written, and the allocator has followed.
+      const awaitsPort = publishing.some((other) => other !== present && needsPortOf(spec, other));
+      return awaitsPort ? [] : { kind: "write", service, present: service.before && present, spec };
     });
     const ofHandovers = this.#handovers.next(view, isNextOrApplied, this.changes, nowMs);
     if (ofHandovers) return { ...shown, ...ofHandovers };

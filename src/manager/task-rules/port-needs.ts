@@ -5,6 +5,7 @@ import {
   PortConfig_PublishMode as PublishMode,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { getOrAdd } from "../../async/get-or-add.js";
+import { clashes, portsOf } from "../../model/ports/port-clashes.js";
 import { portKey, type StoreReader } from "../../store/tables.js";
 
 export interface PortConflict {
@@ -13,12 +14,6 @@ export interface PortConflict {
   readonly port: PortConfig;
 }
 
-/** Lists the ports that a service asks for, and those that it has. */
-export function portsOf({ spec, endpoint }: Service): readonly PortConfig[] {
-  return [...(spec?.endpoint?.ports ?? []), ...(endpoint?.ports ?? [])];
-}
-
-/** A port in ingress mode belongs to one service alone; in host mode several may have it, on different nodes. */
 export function findPortConflict(
   read: StoreReader,
   serviceId: string,
@@ -31,7 +26,7 @@ export function findPortConflict(
       if (service.id === serviceId) continue;
       const port = getOrAdd(known, service.id, () => Map.groupBy(portsOf(service), portKey))
         .get(portKey(ours))
-        ?.find((theirs) => theirs.publishMode !== PublishMode.HOST || ours.publishMode !== PublishMode.HOST);
+        ?.find((theirs) => clashes(ours, theirs));
       if (port) return { service, port };
     }
   }

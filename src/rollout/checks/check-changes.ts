@@ -3,6 +3,7 @@
 import { Config, Network, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { SecretSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { type CheckChangesRequest, PlannerService } from "../../api/generated/tswarm/v1/planner.js";
+import { needsPortOf } from "../../model/ports/port-clashes.js";
 import { secretNamed, secretVariablesOf } from "../../model/secrets/secret-variables.js";
 import { readWorkload } from "../../model/workload.js";
 import type { Connection } from "../../operations/connection.js";
@@ -126,8 +127,13 @@ function changesOf(plan: StackPlan, live: LiveObjects, ignoreOrder: boolean): Ch
   };
 }
 
-/** Sorts the services as a rollout writes them: first all that wait for nothing. The order decides whether a port is free in time. */
+/** Sorts the services as a rollout writes them: first all that wait for nothing, and in each round last those that take over a port. */
 function inWriteOrder(services: readonly ServicePlan[]): readonly ServicePlan[] {
   const rounds = startRounds(services.map(({ wanted }) => wanted));
-  return [...services].sort((a, b) => rounds.get(a.wanted.name)! - rounds.get(b.wanted.name)!);
+  const publishing = services.flatMap(({ live }) => (live?.endpoint?.ports.length ? live : []));
+  const takers = new Set(
+    services.filter(({ wanted, live }) => publishing.some((one) => one !== live && needsPortOf(wanted.spec, one))),
+  );
+  const rank = (service: ServicePlan): number => 2 * rounds.get(service.wanted.name)! + Number(takers.has(service));
+  return services.toSorted((a, b) => rank(a) - rank(b));
 }

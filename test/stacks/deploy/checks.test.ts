@@ -71,12 +71,17 @@ test("a port is taken only after another service has given it up", async (t) => 
   const free = "{ image: a }";
   const taking = "{ image: a, ports: ['80:80'] }";
   t.is((await stack("deploy", `services: { old: ${taking} }`)).status, 0);
-  const early = await stack("deploy", `services: { new: ${taking}, old: ${free} }`);
+  const early = await stack("deploy", `services: { new: ${taking}, old: { image: a, depends_on: [new] } }`);
   t.regex(
     oneLine(early.stderr),
     /nothing was changed: service shop_new: port '80' is already in use by service 'shop_old'/,
   );
   t.is((await stack("diff", `services: { old: ${free}, new: ${taking} }`)).status, 0);
+  t.is(
+    (await stack("deploy", `services: { new: ${taking}, old: ${free} }`)).status,
+    0,
+    "the order in the file does not matter",
+  );
 });
 
 test("an existing stack gains a privilege only with the flag", async (t) => {

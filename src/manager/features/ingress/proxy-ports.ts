@@ -10,11 +10,11 @@ import {
   PortConfig_PublishMode as PublishMode,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { PROXY_PORTS } from "../../../model/ingress/proxy-ports.js";
+import { portsOf } from "../../../model/ports/port-clashes.js";
 import { failedPrecondition } from "../../../rpc/status-error.js";
 import { portKey, type StoreReader } from "../../../store/tables.js";
 import type { ServiceWrite } from "../../control/hooks.js";
 import { demandOf } from "../../scheduler/demand.js";
-import { portsOf } from "../../task-rules/port-needs.js";
 import { isNodeLost, isOnNode, isWanted } from "../../task-rules/task-life.js";
 import { ingressSettings } from "./settings.js";
 
