@@ -3,8 +3,10 @@ import { execFileSync } from "node:child_process";
 import { chmodSync, copyFileSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ExecutionContext } from "ava";
+import { chosenEngine } from "../../scripts/fabric/engine-choice.js";
 import { BUILD } from "../../scripts/fabric/programs.js";
 import { buildPackage } from "../../scripts/package/build-package.js";
+import { startLaterEngine } from "../packaging/later-engine.js";
 import { bootSshHosts } from "../packaging/ssh-hosts.js";
 import type { SystemdBed } from "../packaging/systemd-bed.js";
 import { guideImages } from "./images.js";
@@ -38,7 +40,9 @@ export async function bootMachines(t: ExecutionContext): Promise<Machines> {
   await laptop.bed.run(`rm -rf /usr/local/bin/tsctl /root/.ssh; cp -r ~me/.ssh /root; cp ${share}/docker /usr/local/bin
     systemd-run node ${import.meta.dirname}/internet.js ${LAPTOP} ${hosts[0]!.address} ${share}`);
   await laptop.bed.until(`[ -s ${share}/roots.pem ]`);
+  const engine = chosenEngine();
   for (const machine of Object.values(machines)) {
+    if (engine.release !== "bookworm") await startLaterEngine(machine, engine);
     await machine.run(`mount --bind ${share} /mnt; cp /mnt/roots.pem /etc/ssl/certs/ca-certificates.crt
       rm -f /etc/resolv.conf; echo nameserver ${LAPTOP} >/etc/resolv.conf
       apt-get update; systemctl start docker.service; dpkg --install /mnt/tswarm.deb`);

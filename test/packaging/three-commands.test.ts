@@ -10,7 +10,6 @@ import { mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import test from "ava";
-import { enginePath } from "../../scripts/fabric/engine-choice.js";
 import { makeImage } from "../../scripts/fabric/image.js";
 import { getDependencies } from "../../src/packages/dependencies.js";
 import { readRecipe } from "../../src/packages/recipe.js";
@@ -20,7 +19,8 @@ import { examplesOf, missingWords } from "../guides/examples.js";
 import { IS_SOAK } from "../soak.js";
 import { PROJECT, sourceText } from "../sources.js";
 import { beginNotification, checkPackagedNode, checkProtectedRoute } from "./first-steps.js";
-import { bootSshHosts, type SshHost } from "./ssh-hosts.js";
+import { startLaterEngine } from "./later-engine.js";
+import { bootSshHosts } from "./ssh-hosts.js";
 
 const PAGE = "docs/first-cluster.md";
 const BROKEN = "Release a broken version";
@@ -45,18 +45,11 @@ async function fillCache(folder: string): Promise<string> {
   return `prefix=~/.local\ncache=/bed/npm\noffline=true\nregistry=${registry.origin}${registry.pathname}\n`;
 }
 
-async function startLaterEngine({ bed }: SshHost): Promise<void> {
-  const engine = enginePath(IS_SOAK ? "forky" : "trixie")!.split(":")[0];
-  await bed.run(`ln -s ${engine}/* /usr/local/bin; rm -f /etc/systemd/system/docker.*; mkdir -p /etc/docker
-    echo '{"features": {"containerd-snapshotter": true}}' >/etc/docker/daemon.json
-    printf '[Service]\\nType=notify\\nExecStart=/usr/local/bin/dockerd\\nExecReload=kill -HUP $MAINPID\\nDelegate=yes\\n' >/etc/systemd/system/docker.service
-    systemctl daemon-reload; systemctl start docker.service`);
-}
-
 test("three commands lead from plain hosts to one's own code behind HTTPS, with a password and notifications", async (t) => {
   t.timeout(1_200_000);
   const { hosts, laptop } = await bootSshHosts(t, { hosts: 4, plain: true });
-  await Promise.all(hosts.slice(1, 3).map(startLaterEngine));
+  const later = { release: IS_SOAK ? "forky" : "trixie", store: "containerd" } as const;
+  await Promise.all(hosts.slice(1, 3).map(({ bed }) => startLaterEngine(bed, later)));
 
   const page = sourceText(PAGE);
   const files = {
