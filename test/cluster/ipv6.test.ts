@@ -9,6 +9,8 @@ import { probe } from "../kernel/probes.js";
 import { running, withCluster } from "./with-cluster.js";
 
 const SOURCE = resolve(import.meta.dirname, "../../../test/cluster");
+/** The answer for a name that the cluster does not know, because the hosts reach no name server. */
+const FORWARDED = "error ESERVFAIL";
 const SERVER = [process.execPath, `${SOURCE}/six-server.mjs`];
 const NEEDS = ["ipv6", "vxlan", "load-balancer", "packet-filter", "native-speed"] as const;
 const FOUR = "10.77.0.0/24";
@@ -179,7 +181,7 @@ function named(t: ExecutionContext, client: Placed, { web, rr, vip4, vip6, isBal
     [["A", "web"], [vip4]],
     [["AAAA", "tasks.web"], ofWeb],
     [["AAAA", "rr"], sorted(rr.map(({ six }) => six))],
-    [["AAAA", "tasks.nosuch"], "error ENOTFOUND"],
+    [["AAAA", "tasks.nosuch"], FORWARDED],
     [["AAAA", "probe.four"], "error ENODATA"],
     [["PTR", vip6], ["web.shop"]],
     ...[...web, ...rr].flatMap(({ name, six }): (readonly [Question, Answer])[] => [
@@ -224,7 +226,7 @@ kernelTest.serial(
   "on a network of both families tasks find and reach each other over IPv6, from every node and after every failure",
   { needs: NEEDS },
   async (t) => {
-    await withCluster(t, "x", { hosts: ["host1", "host2"] }, async (cluster) => {
+    await withCluster(t, "x", { hosts: ["host1", "host2"], ownMounts: true }, async (cluster) => {
       await setUp(cluster);
       said(t, cluster);
       reachable(t, cluster, "at first");
@@ -341,7 +343,7 @@ async function gone(t: ExecutionContext, cluster: Cluster): Promise<void> {
   cluster.control(["service", "rm", "web", "rr"]);
   await cluster.until("the service's names are gone", () => {
     const [four, six] = ask(client, ["AAAA", "tasks.web"], ["AAAA", "tasks.rr"]);
-    return four === "error ENOTFOUND" && six === "error ENOTFOUND";
+    return four === FORWARDED && six === FORWARDED;
   });
   await untilNoDrift(cluster);
   const seen = cluster.control(["net", "inspect", "shop", "--all", "--no-trunc"]);

@@ -90,11 +90,13 @@ export class Forwarder {
     const startMs = performance.now();
     try {
       const ask = () => this.#ask(query, transport, servers, onTry);
-      const last = await (own.length > 0 ? this.#once(query, transport, sandbox, ask) : ask());
-      if (!last || !isResolved(last)) this.stats.failed++;
-      if (!last) return emptyResponse(query, RCODE.SERVFAIL);
-      const tooLong = transport === "udp" && last.bytes.length > query.udpSizeBytes;
-      return tooLong ? truncatedResponse(query) : answerForClient(last, query);
+      const answer = await (own.length > 0 ? this.#once(query, transport, sandbox, ask) : ask());
+      if (!answer) {
+        this.stats.failed++;
+        return emptyResponse(query, RCODE.SERVFAIL);
+      }
+      const tooLong = transport === "udp" && answer.bytes.length > query.udpSizeBytes;
+      return tooLong ? truncatedResponse(query) : answerForClient(answer, query);
     } finally {
       this.stats.outstanding--;
       this.stats.waitedMs += performance.now() - startMs;
@@ -115,26 +117,20 @@ export class Forwarder {
     return getOrAdd(this.#pending, key, () => ask().finally(() => this.#pending.delete(key)));
   }
 
-  /** Asks the servers in turn. After one that fails or refuses comes the next; when all do, the last answer counts. */
+  /** Asks the servers in turn. After one that fails or refuses comes the next. @returns undefined when all do */
   async #ask(
     query: Query,
     transport: DnsTransport,
     servers: readonly Upstream[],
     onTry?: OnTry,
   ): Promise<UpstreamAnswer | undefined> {
-    let last: UpstreamAnswer | undefined;
     for (const server of servers) {
       const result = await this.#try(query, server, transport);
       onTry?.(server, result);
-      if ("failure" in result) {
-        this.stats.failedTries++;
-        continue;
-      }
-      last = result;
-      if (isResolved(result)) break;
+      if (!("failure" in result) && isResolved(result)) return result;
       this.stats.failedTries++;
     }
-    return last;
+    return undefined;
   }
 
   async #try(query: Query, server: Upstream, transport: DnsTransport): Promise<UpstreamAnswer | NoAnswer> {

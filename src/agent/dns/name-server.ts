@@ -281,10 +281,10 @@ export class NameServer {
     if (addresses.length > 0) await this.#listed?.allow({ ownerId: nameOwnerOf(task), patterns, addresses });
   }
 
-  /** Answers a name that a list of names does not have. `db` and `db.NETWORK` count as missing services. */
+  /** Answers a name that a list of names does not have. `db`, `tasks.db` and `db.NETWORK` count as missing services. */
   #refuse(query: Query, source: QuerySource, { task, networks }: NamedSandbox): Buffer {
     const { key, type } = query;
-    if (!key.includes(".") || networks.some(({ name }) => key.endsWith(`.${nameKey(name)}`))) {
+    if (!key.replace(/^tasks\./, "").includes(".") || networks.some(({ name }) => key.endsWith(`.${nameKey(name)}`))) {
       if (type === TYPE.A) this.#missed.missed(source, key, this.#options.now());
     } else if (isWorthRemembering(key, destinationList(task)!, source.search) && this.#missed.unlisted(source, key)) {
       this.#listed?.refuse(source, key);

@@ -77,7 +77,6 @@ const EMPTY: Resolution = { kind: "empty" };
 const NO_SUCH_NAME: Resolution = { kind: "no-such-name" };
 const FOREIGN: Resolution = { kind: "foreign" };
 const REFUSED: Resolution = { kind: "refused" };
-const TASKS = "tasks.";
 
 interface NamedNetwork {
   readonly id: string;
@@ -91,7 +90,7 @@ export class SandboxNames {
   /** The same networks, those with IPv6 first. */
   readonly #ipv6First: readonly NamedNetwork[];
   readonly #task: SandboxTask;
-  readonly #own = new Map<string, NameRecords>();
+  readonly #ownKeys: readonly string[];
   readonly #zone: (networkId: string) => NetworkZone;
 
   /**
@@ -111,16 +110,7 @@ export class SandboxNames {
       }));
     const hasIpv6 = ({ subnets }: NamedNetwork) => subnets.length > 1;
     this.#ipv6First = [...this.#networks.filter(hasIpv6), ...this.#networks.filter((network) => !hasIpv6(network))];
-    const attachmentOn = (network: NamedNetwork | undefined) =>
-      task.attachments.find(({ networkId }) => networkId === network?.id);
-    const address = attachmentOn(this.#networks[0])?.addressPrefix ?? task.ownAddress;
-    if (address === undefined) return;
-    const { addressPrefix6 } = attachmentOn(this.#ipv6First[0]) ?? {};
-    const records = {
-      four: recordSet([bareAddress(address)], TASK_TTL_SECONDS, 4),
-      six: addressPrefix6 === undefined ? NO_RECORDS : recordSet([bareAddress(addressPrefix6)], TASK_TTL_SECONDS, 6),
-    };
-    for (const name of [task.name, task.hostname]) if (name !== "") this.#own.set(nameKey(name), records);
+    this.#ownKeys = [task.name, task.hostname].filter((name) => name !== "").map(nameKey);
   }
 
   resolve(query: Pick<Query, "key" | "type" | "class">): Resolution {
@@ -135,7 +125,7 @@ export class SandboxNames {
     }
     const range = readReverseName(key);
     if (range) return this.#reverse(range, type);
-    return this.#task.isConfined || this.#isTaskSetName(key) ? NO_SUCH_NAME : FOREIGN;
+    return this.#task.isConfined ? NO_SUCH_NAME : FOREIGN;
   }
 
   #lookup(key: string, networks: readonly NamedNetwork[]): NameRecords | undefined {
@@ -154,11 +144,23 @@ export class SandboxNames {
         if (network.key.length !== key.length - dot - 1 || !key.endsWith(network.key)) continue;
         const name = key.slice(0, dot);
         const found = this.#lookupNearby(network.id, name) ?? this.#zone(network.id).lookup(name);
-        const records = found && !found.isFallback ? found : (this.#own.get(name) ?? found);
+        const records = found && !found.isFallback ? found : (this.#lookupOwn(name, network) ?? found);
         if (records) return records;
       }
     }
-    return this.#own.get(key) ?? fallback;
+    return this.#lookupOwn(key, networks[0]) ?? fallback;
+  }
+
+  /** Gives the task its own address for its own names, in whatever state it is. */
+  #lookupOwn(key: string, network: NamedNetwork | undefined): NameRecords | undefined {
+    if (!this.#ownKeys.includes(key)) return undefined;
+    const { attachments, ownAddress } = this.#task;
+    const { addressPrefix = ownAddress, addressPrefix6 } = attachments.find((one) => one.networkId === network?.id) ?? {};
+    if (addressPrefix === undefined) return undefined;
+    return {
+      four: recordSet([bareAddress(addressPrefix)], TASK_TTL_SECONDS, 4),
+      six: addressPrefix6 === undefined ? NO_RECORDS : recordSet([bareAddress(addressPrefix6)], TASK_TTL_SECONDS, 6),
+    };
   }
 
   /** Looks among the services of the task's group, and then of its stack. */
@@ -189,7 +191,7 @@ export class SandboxNames {
   #reverse(range: IpRange, type: number): Resolution {
     const address = singleAddress(range);
     for (const network of address === undefined ? [] : this.#networks) {
-      const owner = this.#zone(network.id).reverse(address!);
+      const owner = this.#hasAddress(address!, network) ? this.#task.name : this.#zone(network.id).reverse(address!);
       if (owner === undefined) continue;
       if (type !== TYPE.PTR && type !== TYPE.ANY) return EMPTY;
       return { kind: "pointer", name: `${owner}.${network.name}`, ttlSeconds: TASK_TTL_SECONDS };
@@ -198,11 +200,9 @@ export class SandboxNames {
     return isOurs || this.#task.isConfined ? NO_SUCH_NAME : FOREIGN;
   }
 
-  /** Matches `tasks.x` and `tasks.x.network`; `tasks.example.com` does not belong to the cluster. */
-  #isTaskSetName(key: string): boolean {
-    if (!key.startsWith(TASKS)) return false;
-    const rest = key.slice(TASKS.length);
-    return !rest.includes(".") || this.#networks.some((network) => rest.endsWith(`.${network.key}`));
+  #hasAddress(address: string, network: NamedNetwork): boolean {
+    const own = this.#task.attachments.find(({ networkId }) => networkId === network.id);
+    return [own?.addressPrefix, own?.addressPrefix6].some((prefix) => prefix && bareAddress(prefix) === address);
   }
 }
 

@@ -5,7 +5,7 @@
  *   1. a service (its name or alias): its virtual address; with DNSRR its tasks that get traffic, and where it has no virtual IPv6 address
  *      (or none that is balanced on this node) the IPv6 addresses of its tasks
  *   2. `tasks.` + the name or alias of a service: its active tasks
- *   3. a task's name or alias: the active tasks that have it, or else those that stop, or else those that start
+ *   3. a task's name or alias: the active tasks that have it. A host name, which is an alias, falls back on those that stop, and then on those that start
  *
  * In 2 and 3, the starting tasks of a service that asks for it count too. They never do in 1, by which clients spread their requests.
  * The exceptions to 1 are {@link NetworkZone.lookupInGroup} and {@link NetworkZone.lookupOwn}.
@@ -31,8 +31,11 @@ import { isAddress, type NameRecords, NO_ADDRESSES, type RecordSet, recordSet } 
 const SERVICE_TTL_SECONDS = 600;
 /** The TTL of task addresses, which is short because tasks come and go while clients cache the answer. */
 export const TASK_TTL_SECONDS = 5;
+/** The records for the name of a task that others cannot find yet, or any more. The task itself still can. */
+const HIDDEN_TASK: NameRecords = { ...NO_ADDRESSES, isFallback: true };
 
 interface NameEntry {
+  readonly key: string;
   /** The ids of services with this name or alias. */
   readonly services: Set<string>;
   /** The ids of services for which the name is `tasks.` + their name or alias. */
@@ -136,9 +139,12 @@ export class NetworkZone {
     return isOnly || (isEmpty && awaitsHealth(own)) ? recordsOf([own]) : undefined;
   }
 
-  /** Returns the name of the task or service that has an address. */
+  /** Returns the name of the task or service that has an address. Programs check that this name leads back to the address. */
   reverse(address: string): string | undefined {
-    return this.#taskByAddress.get(address)?.taskName || this.#serviceByAddress.get(address)?.name;
+    const task = this.#taskByAddress.get(address);
+    if (!task?.taskName) return this.#serviceByAddress.get(address)?.name;
+    if (this.#isFoundBy(task, nameKey(task.taskName))) return task.taskName;
+    return task.taskAliases.find((alias) => this.lookup(nameKey(alias))?.four.addresses.includes(task.address));
   }
 
   get size(): number {
@@ -220,6 +226,11 @@ export class NetworkZone {
     return isActive(task) || (!isStopping(task) && this.#services.get(task.serviceId)?.publishesStartingTasks === true);
   }
 
+  /** Returns whether one of a task's names leads to it at present. As in Docker, the container name of a replica does so only while it is published. */
+  #isFoundBy(task: Endpoint, key: string): boolean {
+    return task.serviceId === "" || this.#isPublished(task) || task.taskAliases.some((alias) => nameKey(alias) === key);
+  }
+
   /** Drops the records of the task names on which this row has an influence. */
   #invalidateStarting({ serviceId, publishesStartingTasks }: ServiceRow): void {
     if (!publishesStartingTasks) return;
@@ -260,10 +271,12 @@ export class NetworkZone {
         else six.addTasks(active(serviceId), ({ address6 }) => address6);
       }
     } else {
+      const named = [...entry.endpoints].map((id) => this.#endpoints.get(id)!);
       const tasks =
         entry.taskSets.size > 0
           ? [...entry.taskSets].flatMap((id) => this.#tasksOf(id)).filter((task) => this.#isPublished(task))
-          : this.#namesakes([...entry.endpoints].map((id) => this.#endpoints.get(id)!));
+          : this.#namesakes(named.filter((task) => this.#isFoundBy(task, entry.key)));
+      if (entry.taskSets.size === 0 && tasks.length === 0) return HIDDEN_TASK;
       isFallback = !tasks.some((task) => this.#isPublished(task));
       four.addTasks(tasks, ({ address }) => address);
       six.addTasks(tasks, ({ address6 }) => address6);
@@ -276,6 +289,7 @@ export class NetworkZone {
 
   #entry(key: string): NameEntry {
     const entry = getOrAdd(this.#names, key, () => ({
+      key,
       services: new Set<string>(),
       taskSets: new Set<string>(),
       endpoints: new Set<string>(),

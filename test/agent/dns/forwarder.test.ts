@@ -53,7 +53,8 @@ const orders: readonly (readonly [
   ["SERVFAIL leads to the next", [2, 0], 2, 0],
   ["REFUSED leads to the next", [5, 5, 3], 3, 3],
   ["a time-out leads to the next", [TIMEOUT, 0], 2, 0],
-  ["the last word of servers that all fail", [2, 5, TIMEOUT], 3, 5],
+  ["all fail or refuse", [2, 5, TIMEOUT], 3, 2],
+  ["the last one refuses", [TIMEOUT, 2, 5], 3, 2],
   ["none answers", [TIMEOUT, TIMEOUT, TIMEOUT], 3, 2],
 ];
 for (const [title, outcomes, asked, rcode] of orders) {
@@ -70,7 +71,7 @@ for (const [title, outcomes, asked, rcode] of orders) {
     );
     t.is(rcodeOf(response), rcode);
     t.is(response.readUInt16BE(0), 0x1234, "the client's own id");
-    t.like(made.stats, { outstanding: 0, failed: rcode === 2 || rcode === 5 ? 1 : 0 });
+    t.like(made.stats, { outstanding: 0, failed: rcode === 2 ? 1 : 0 });
   });
 }
 

@@ -78,9 +78,10 @@ const EVERYWHERE: readonly Expected[] = [
   { name: "db", addresses: [] },
   { name: "tasks.idle", addresses: [] },
   { name: "web", type: TYPE.MX, addresses: [] },
-  { name: "tasks.nosuch", rcode: 3 },
+  { name: "tasks.nosuch", forward: true },
   { name: "example.com", forward: true },
-  { name: "web.5.t5", addresses: ["fd00:1::15"], ttlSeconds: 5 },
+  { name: "host-5", addresses: ["fd00:1::15"], ttlSeconds: 5 },
+  { name: "web.5.t5", addresses: [] },
   // An ANY query is answered with only one address family.
   { name: "web", type: TYPE.ANY, addresses: ["10.0.1.2"], ttlSeconds: 600 },
   // Reverse lookups.

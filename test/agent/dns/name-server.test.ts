@@ -27,7 +27,7 @@ kernelTest.serial(
     t.deepEqual(await digShort(box, "+tcp", "tasks.web"), TASKS);
     t.deepEqual(await digShort(box, "-x", "10.0.1.12"), ["web.2.t2.shop."]);
     t.regex(await dig(box, "web", "AAAA"), /status: NOERROR.*\n.*ANSWER: 0/);
-    t.regex(await dig(box, "tasks.nosuch"), /status: NXDOMAIN/);
+    t.regex(await dig(box, "-x", "10.0.1.99"), /status: NXDOMAIN/);
     t.regex(await dig(box, "web"), /web\.\s+600\s+IN\s+A\s+10\.0\.1\.2/);
     const settings = "nameserver 127.0.0.11\noptions ndots:0\n";
     t.regex(await getent(box, settings, "ahostsv4", "web"), /^10\.0\.1\.2\s+STREAM/);

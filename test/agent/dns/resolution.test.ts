@@ -51,8 +51,12 @@ const table: readonly Expected[] = [
   { name: "web", type: TYPE.AAAA, addresses: [] },
   { name: "web", type: TYPE.MX, addresses: [] },
   { name: "tasks.web", type: TYPE.AAAA, addresses: [] },
-  // Tasks that are starting or draining keep their own names.
-  { name: "web.5.t5", addresses: ["10.0.1.15"], ttlSeconds: 5 },
+  // Tasks that are starting or draining keep their host names. Only the task itself, here t4, finds its container name then.
+  { name: "web.5.t5", addresses: [] },
+  { name: "web.5.t5.shop", addresses: [] },
+  { name: "host-5", addresses: ["10.0.1.15"], ttlSeconds: 5 },
+  { name: "host-5.shop", addresses: ["10.0.1.15"], ttlSeconds: 5 },
+  { name: "web.4.t4.shop", addresses: ["10.0.1.14"], ttlSeconds: 5 },
   { name: "host-4", addresses: ["10.0.1.14"], ttlSeconds: 5 },
   { name: "web.4.t4", addresses: ["10.0.1.14"], ttlSeconds: 5 },
   { name: "my-host", addresses: ["10.0.1.14"], ttlSeconds: 5 },
@@ -67,14 +71,14 @@ const table: readonly Expected[] = [
   { name: "web.1", forward: true },
   { name: "", forward: true },
   { name: "tasks.example.com", forward: true },
-  // Unknown names that could only belong to the cluster get NXDOMAIN.
-  { name: "tasks.nosuch", rcode: 3 },
-  { name: "tasks.nosuch.shop", rcode: 3 },
+  { name: "tasks.corp", forward: true },
+  { name: "tasks.corp.shop", forward: true },
   // Reverse lookups.
   { name: "12.1.0.10.in-addr.arpa", type: TYPE.PTR, pointer: "web.2.t2.shop", ttlSeconds: 5 },
   { name: "2.1.0.10.IN-ADDR.ARPA", type: TYPE.PTR, pointer: "web.shop", ttlSeconds: 5 },
   { name: "2.2.0.10.in-addr.arpa", type: TYPE.PTR, pointer: "db.back.Office", ttlSeconds: 5 },
-  { name: "15.1.0.10.in-addr.arpa", type: TYPE.PTR, pointer: "web.5.t5.shop", ttlSeconds: 5 },
+  { name: "15.1.0.10.in-addr.arpa", type: TYPE.PTR, pointer: "host-5.shop", ttlSeconds: 5 },
+  { name: "14.1.0.10.in-addr.arpa", type: TYPE.PTR, pointer: "web.4.t4.shop", ttlSeconds: 5 },
   { name: "12.1.0.10.in-addr.arpa", type: TYPE.A, addresses: [] },
   { name: "99.1.0.10.in-addr.arpa", type: TYPE.PTR, rcode: 3 },
   { name: "1.0.10.in-addr.arpa", type: TYPE.NS, rcode: 3 },

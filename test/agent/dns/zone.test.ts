@@ -169,10 +169,23 @@ test("a service may publish its starting tasks by tasks., but never by its own",
     zone.putService(serviceRow({ resolution: ServiceResolution.SERVICE_DNSRR, publishesStartingTasks }));
     return ["web", "tasks.web", "host-2", "web.2.t2", "host-3"].map((name) => zone.lookup(name)?.four.addresses.join());
   };
-  const without = ["10.0.1.11", "10.0.1.11", "10.0.1.12", "10.0.1.12", "10.0.1.13"];
+  const without = ["10.0.1.11", "10.0.1.11", "10.0.1.12", "", "10.0.1.13"];
   t.deepEqual(answers(false), without);
   t.deepEqual(answers(true), ["10.0.1.11", "10.0.1.11,10.0.1.12", "10.0.1.12", "10.0.1.12", "10.0.1.13"]);
   t.deepEqual(answers(false), without);
+});
+
+test("a task that starts is found by its container name only if that is its host name, or if it has no service", (t) => {
+  const zone = buildZone({ services: new Map(), endpoints: new Map() }, "n1", { balancesIpv6: true });
+  const state = EndpointState.ENDPOINT_CONNECTED;
+  zone.putEndpoint(task(1, { state, taskAliases: ["web.1.t1"] }));
+  zone.putEndpoint(task(2, { state, serviceId: "" }));
+  zone.putEndpoint(task(3, { state, taskAliases: ["db"] }));
+  zone.putEndpoint(task(4, { taskAliases: ["db"] }));
+  const found = [1, 2, 3, 4].map((slot) => zone.lookup(`web.${slot}.t${slot}`)?.four.addresses.join());
+  t.deepEqual(found, ["10.0.1.11", "10.0.1.12", "", "10.0.1.14"]);
+  const names = [1, 2, 3, 4].map((slot) => zone.reverse(`10.0.1.1${slot}`));
+  t.deepEqual(names, ["web.1.t1", "web.2.t2", undefined, "web.4.t4"], "a reverse name leads back to the address");
 });
 
 const { ENDPOINT_CONNECTED: STARTS, ENDPOINT_ACTIVE: SERVES, ENDPOINT_DRAINING: STOPS } = EndpointState;
