@@ -168,7 +168,7 @@ const FEATURES: readonly Folder[] = [
   ...independent("monitoring", "failure-logs handshakes"),
   ...independent(
     "networks",
-    "default-encryption ipv6-egress internal-dns internal-services load-balancing native-ipv6 network-changes publish-addresses shared-addresses",
+    "default-encryption engine-dns ipv6-egress internal-dns internal-services load-balancing native-ipv6 network-changes publish-addresses shared-addresses",
   ),
   ...independent("stacks", "migration-holds project-files compose-meaning hostnames containers"),
   ...independent("tasks", "lifecycle-hooks readiness schedules secret-variables sockets tmpfs-owners"),

@@ -18,6 +18,7 @@ import { NOTIFICATIONS } from "./features/monitoring/notifications/feature.js";
 import { SILENCING } from "./features/monitoring/notifications/silences.js";
 import { ALLOW_LISTS } from "./features/networks/allow-lists/feature.js";
 import { DEFAULT_ENCRYPTION } from "./features/networks/default-encryption/feature.js";
+import { ENGINE_DNS } from "./features/networks/engine-dns/feature.js";
 import { INTERNAL_DNS } from "./features/networks/internal-dns/feature.js";
 import { INTERNAL_WITH_PORTS } from "./features/networks/internal-services/feature.js";
 import { IPV6_EGRESS } from "./features/networks/ipv6-egress/feature.js";
@@ -60,6 +61,7 @@ export const FEATURES: Features = combineFeatures([
   LOAD_BALANCING,
   IPV6_EGRESS,
   INTERNAL_DNS,
+  ENGINE_DNS,
   DEFAULT_ENCRYPTION,
   INTERNAL_WITH_PORTS,
   NETWORK_CHANGES,

@@ -128,6 +128,6 @@ test.serial("a task has an address in the LAN beside its overlay, on a node with
     await answers(inLan(202));
     await cluster.until("dns runs", () => running(cluster, "own_dns").length === 1);
     t.regex(inside("own_dns", "ip -4 address"), /inet 192\.168\.231\./);
-    t.regex(inside("own_dns", "nslookup -type=a $(hostname)"), /127\.0\.1\.1/);
+    t.regex(inside("own_dns", "nslookup -type=a $(hostname)"), new RegExp(`Address: ${inLan(202)}$`, "m"));
   });
 });

@@ -9,6 +9,7 @@ import { makeImage } from "../../scripts/fabric/image.js";
 import { BUILD } from "../../scripts/fabric/programs.js";
 import { withHosts } from "./with-hosts.js";
 
+const engines = { "dns-search": ["office.corp"] };
 const SERVER = {
   tags: ["server:1"],
   files: { "/www/index.html": "served\n" },
@@ -40,11 +41,13 @@ async function prepare(t: ExecutionContext, cluster: Cluster, swarm: DockerSwarm
     const { exitCode, all } = await execa(program!, args, { env, reject: false, all: true, stdin: "ignore" });
     t.is(exitCode, 0, all);
     await answers();
+    const container = (await docker(host, "ps --quiet --filter name=hub.")).trim();
+    t.regex(await docker(host, `exec ${container} cat /etc/resolv.conf`), /^search office\.corp$/m);
   };
 }
 
 test.serial("an only host takes its macvlan network along, and back", (t) =>
-  withHosts(t, "ml", { hosts: ["m", "x"] }, async (cluster, swarm) => {
+  withHosts(t, "ml", { hosts: ["m", "x"], engines }, async (cluster, swarm) => {
     await swarm.init("m");
     const move = await prepare(t, cluster, swarm, "m", "x");
     await move("m", "migrate host");
@@ -53,7 +56,7 @@ test.serial("an only host takes its macvlan network along, and back", (t) =>
 );
 
 test.serial("a worker does so under Docker's leader", (t) =>
-  withHosts(t, "mw", { hosts: ["m", "w"] }, async (cluster, swarm) => {
+  withHosts(t, "mw", { hosts: ["m", "w"], engines }, async (cluster, swarm) => {
     await swarm.init("m");
     await swarm.join("w", "m", await swarm.token("m", "worker"));
     const move = await prepare(t, cluster, swarm, "w", "m");

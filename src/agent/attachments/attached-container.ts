@@ -16,6 +16,8 @@ export interface RequestedNetwork {
   readonly aliases: readonly string[];
   /** Addresses that were asked for, at most one of each family. */
   readonly addresses: readonly string[];
+  /** Its values of `--link`. */
+  readonly links?: readonly string[];
 }
 
 /** The id and name of a requested network, as the node has last learned them. */
@@ -40,6 +42,8 @@ export interface AttachedContainer {
   readonly nameServers: readonly string[];
   readonly searchDomains: readonly string[];
   readonly resolverOptions: readonly string[];
+  /** Absent for a container that version 0.7.0 has attached, which keeps the host's resolver. */
+  readonly usesEngineDns?: boolean;
   /** Whether it has the right to change the links, routes and firewall of its namespace. */
   readonly administersNetwork?: boolean;
 }
@@ -51,10 +55,6 @@ export interface CreatedDetails extends ContainerDetails {
   readonly HostnamePath?: string;
   readonly HostsPath?: string;
   readonly ResolvConfPath?: string;
-  readonly NetworkSettings?: ContainerDetails["NetworkSettings"] & {
-    readonly SandboxKey?: string;
-    readonly Networks?: Readonly<Record<string, unknown>> | null;
-  };
   readonly Config: ContainerDetails["Config"] & {
     readonly Hostname?: string;
   };
@@ -112,6 +112,7 @@ export function attachedContainer(
     nameServers: host.Dns ?? [],
     searchDomains: host.DnsSearch ?? [],
     resolverOptions: host.DnsOptions ?? [],
+    usesEngineDns: true,
     ...(mayAdministerNetwork(host.Privileged ?? false, host.CapAdd ?? []) && { administersNetwork: true }),
   };
 }

@@ -1,6 +1,7 @@
 /** Keeps the cluster's interfaces, rules and resolver in the namespaces of the standalone containers that run. */
 import { isDeepStrictEqual } from "node:util";
 import { namespaceInode } from "../../../netns/namespace.js";
+import type { EngineDns } from "../../model/network/engine-dns.js";
 import { hostResolverConfig } from "../dns/resolv-conf.js";
 import type { AgentNetwork } from "../network/agent-network.js";
 import type { ContainerNamespace, LocalTask } from "../network/local-task.js";
@@ -13,6 +14,8 @@ import { planSandbox, type SandboxPlan, sandboxIdOf } from "./sandbox-plan.js";
 export interface ContainerSandboxesOptions {
   readonly network: Pick<AgentNetwork, "connectContainer" | "moveSandbox" | "release" | "tasks">;
   readonly takenPorts: () => TakenPorts;
+  /** Returns the present settings of the engine. A container keeps those of its start. */
+  readonly engineDns?: () => EngineDns | undefined;
   /** Resolves when the node no longer listens on ports that sandboxes have given up. */
   readonly closePorts?: () => Promise<void>;
 }
@@ -57,6 +60,7 @@ export class ContainerSandboxes {
       attachments: this.#requests.held(id),
       shared: { path, folder, ...engineNetworking(path, before?.shared) },
       hostResolver: hostResolverConfig(),
+      engineDns: !before && container.usesEngineDns ? this.#options.engineDns?.() : before?.engineDns,
     });
     if (!plan) await this.release(id);
     else if (!before || !isDeepStrictEqual(plan, this.#applied.get(id))) {

@@ -2,6 +2,7 @@
 import { sharedSandboxId } from "../../../overlay/names.js";
 import type { NetworkAttachment, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { bareAddress, canonicalIp } from "../../model/network/address.js";
+import type { EngineDns } from "../../model/network/engine-dns.js";
 import type { ResolverConfig } from "../dns/resolv-conf.js";
 import type { NameFiles } from "../network/data-plane/data-plane-protocol.js";
 import { type LocalTask, readTask } from "../network/local-task.js";
@@ -19,6 +20,8 @@ export interface SandboxState {
   /** The sandbox as it is in the same namespace. */
   readonly before: LocalTask | undefined;
   readonly hostResolver: ResolverConfig;
+  /** The engine's settings, if they apply to the container. */
+  readonly engineDns?: EngineDns | undefined;
 }
 
 export interface SandboxPlan {
@@ -51,7 +54,7 @@ export function usedAttachments(container: AttachedContainer, attachments: reado
 
 /** @returns undefined for a container that is on no network of the cluster @throws TaskError */
 export function planSandbox(state: SandboxState): SandboxPlan | undefined {
-  const { container, before, isEngineConnecting } = state;
+  const { container, before, isEngineConnecting, engineDns } = state;
   const used = usedAttachments(container, state.attachments);
   if (used.length === 0) return undefined;
   const described = taskOfContainer({ ...used[0]!, networks: used.flatMap(({ networks }) => networks) }, container);
@@ -59,11 +62,10 @@ export function planSandbox(state: SandboxState): SandboxPlan | undefined {
   // An engine fails to connect a container whose interface names, default route or published ports are taken.
   const shared = isEngineConnecting ? { ...state.shared, hasLinks: true, hasGateway: true } : state.shared;
   const numbers = interfaceNumbers(task, before);
-  const attachments = task.attachments.map((one, at) => ({
-    ...one,
-    taskId: used[at]!.id,
-    interfaceNumber: numbers[at]!,
-  }));
+  const attachments = task.attachments.map((one, at) => {
+    const links = container.networks.find((requested) => grantOf(used[at]!, requested))?.links;
+    return { ...one, taskId: used[at]!.id, interfaceNumber: numbers[at]!, ...(links && { links }) };
+  });
   const { addressPrefix, addressPrefix6 } = attachments.at(-1)!;
   // The engine puts the container's name into the hosts file for its own networks.
   const addresses = shared.hasLinks ? [] : [addressPrefix, addressPrefix6 ?? []].flat().map(bareAddress);
@@ -75,13 +77,14 @@ export function planSandbox(state: SandboxState): SandboxPlan | undefined {
       attachments,
       hostPorts: shared.hasGateway ? [] : container.ports,
       shared,
+      ...(engineDns && { engineDns }),
       ...(container.administersNetwork && { administersNetwork: true }),
     },
     networks,
     files: {
       path: shared.path,
       folder: shared.folder,
-      ...(!isEngineConnecting && { resolvConf: resolvConf(described, state.hostResolver) }),
+      ...(!isEngineConnecting && { resolvConf: resolvConf(described, state.hostResolver, engineDns) }),
       ...(ownsHosts && { hosts: hostsFile(described, task.hostname, addresses) }),
     },
   };

@@ -11,6 +11,7 @@ export function withoutAttachments(network: TaskNetwork & Required<Pick<TaskNetw
       containerOfAttachment(task) === undefined ? network.connect(task, ...rest) : NO_SANDBOX,
     // These do nothing without a sandbox, and an earlier version may have made one.
     setAllowLists: async (task) => network.setAllowLists?.(task),
+    setLanAddresses: async (taskId, addresses) => network.setLanAddresses?.(taskId, addresses),
     activate: (task, options) => network.activate(task, options),
     setReadiness: (taskId, readiness) => network.setReadiness?.(taskId, readiness),
     confirmPrimary: (taskId, checkAgain) => network.confirmPrimary?.(taskId, checkAgain),

@@ -10,6 +10,7 @@ import type { MissedName } from "../../api/generated/tswarm/v1/network_report.js
 import { attempt } from "../../async/attempt.js";
 import { KeyedQueue } from "../../async/keyed-queue.js";
 import type { Log } from "../../log/log.js";
+import { CHOSEN_BY_ENGINE } from "../../model/network/engine-dns.js";
 import { listedNames, patternsFor, refusesOtherNames } from "../../model/network/listed-names.js";
 import { destinationList, nameOwnerOf, type TaskLists } from "../../model/network/task-allow-lists.js";
 import type { ClusterView } from "../cluster-view.js";
@@ -27,7 +28,7 @@ import { type DnsTransport, decide } from "./resolver.js";
 import { emptyResponse, type RandomIndex } from "./response.js";
 import { SandboxListener, type SandboxListenerOptions } from "./sandbox-listener.js";
 import { SandboxNames } from "./sandbox-names.js";
-import { type NamedSandbox, sandboxServers, trustedServers } from "./sandbox-servers.js";
+import { asksEngineServers, type NamedSandbox, sandboxServers, trustedServers } from "./sandbox-servers.js";
 import { exchange, type UpstreamExchange } from "./upstream-exchange.js";
 import { UpstreamHealth } from "./upstream-health.js";
 import { ZoneTable } from "./zone-table.js";
@@ -229,17 +230,20 @@ export class NameServer {
   }
 
   #listenerOptions(sandbox: NamedSandbox): SandboxListenerOptions {
-    const { id, name, serviceId = "", searchDomains, shared, administersNetwork = false } = sandbox.task;
+    const { id, name, serviceId = "", searchDomains, engineDns, shared, administersNetwork = false } = sandbox.task;
     const { namespacePath } = sandbox;
     const own = sandboxServers(sandbox, () => attempt(() => this.#resolvConf.servers()) ?? []);
     const ports = shared?.resolver;
     const engine = ports ? [{ address: RESOLVER_ADDRESS, port: ports.udp, tcpPort: ports.tcp, namespacePath }] : [];
-    const names = new SandboxNames(sandbox.task, sandbox.networks, (networkId) => this.#zones.zone(networkId));
+    const nodeTasks = () => Array.from(this.#served.values(), ({ task }) => task);
+    const names = new SandboxNames(sandbox.task, sandbox.networks, (one) => this.#zones.zone(one), nodeTasks);
     const { resolvConfPath, now } = this.#options;
-    const search = searchDomains ?? attempt(() => hostResolverConfig(resolvConfPath).search) ?? [];
+    const searchOfEngine = engineDns?.search.length ? engineDns.search : undefined;
+    const search = searchDomains ?? searchOfEngine ?? attempt(() => hostResolverConfig(resolvConfPath).search) ?? [];
     const source = { taskId: id, serviceId, search: search.map(nameKey) };
+    const ownerId = asksEngineServers(sandbox.task) ? CHOSEN_BY_ENGINE : serviceId || id;
     const list = own
-      ? { ownerId: serviceId || id, servers: own, mayHaveTunnel: administersNetwork }
+      ? { ownerId, servers: own, mayHaveTunnel: administersNetwork }
       : { ownerId: "", servers: () => this.#resolvConf.servers() };
     const onMiss = ({ key }: Query) => this.#missed.missed(source, key, now());
     const onAmbiguous = ({ key }: Query) => this.#ambiguous.missed(source, key, now());

@@ -1,5 +1,5 @@
 /**
- * Resolves names inside one sandbox: on its networks in their order, then among its own names. A pure lookup over shared zones.
+ * Resolves names inside one sandbox: on its networks in their order, then among its own names, then in its LAN. A pure lookup over shared zones.
  *
  * The candidates are tried in Docker's order: the whole name, then the name split at every dot into a name and one of the
  * sandbox's networks ("a.b.c" as "a" on network "b.c", then "a.b" on "c"). A service of the task's own group or stack comes before all others
@@ -7,10 +7,13 @@
  */
 
 import { bareAddress, type IpRange, includes, rangeAround } from "../../model/network/address.js";
+import { readLink } from "../../model/network/container-links.js";
+import type { EngineDns } from "../../model/network/engine-dns.js";
 import type { Ipv6Egress } from "../../model/network/ipv6-egress.js";
 import type { TaskLists } from "../../model/network/task-allow-lists.js";
 import type { ServiceRow } from "../cluster-view.js";
 import { CLASS_ANY, CLASS_IN, TYPE } from "./constants.js";
+import { type LanTask, lookUpInLan, reverseInLan } from "./lan-names.js";
 import { nameKey } from "./name.js";
 import type { Query } from "./query.js";
 import { type NameRecords, NO_RECORDS, type RecordSet, recordSet } from "./record-set.js";
@@ -27,13 +30,9 @@ export interface SandboxNetwork {
   readonly ingress: boolean;
 }
 
-export interface SandboxTask {
+export interface SandboxTask extends LanTask {
   readonly id: string;
-  readonly name: string;
-  readonly hostname: string;
   readonly serviceId?: string;
-  /** The name of its service's stack. */
-  readonly stack?: string;
   readonly hasComposeMeaning?: boolean;
   /** The task's own search domains; the host's when absent. */
   readonly searchDomains?: readonly string[];
@@ -41,6 +40,8 @@ export interface SandboxTask {
   readonly ownAddress?: string | undefined;
   /** The task's own name servers, for names that the cluster does not know; the host's when absent. */
   readonly nameServers?: readonly string[];
+  /** What takes the place of the host's settings. */
+  readonly engineDns?: EngineDns;
   /** Whether the task can send its traffic through a tunnel of its own. Its queries then leave from its sandbox. */
   readonly administersNetwork?: boolean;
   /** Whether its sandbox has a default route. */
@@ -57,6 +58,7 @@ export interface SandboxTask {
     readonly networkId: string;
     readonly addressPrefix: string;
     readonly addressPrefix6?: string;
+    readonly links?: readonly string[];
   }[];
 }
 
@@ -92,12 +94,20 @@ export class SandboxNames {
   readonly #task: SandboxTask;
   readonly #ownKeys: readonly string[];
   readonly #zone: (networkId: string) => NetworkZone;
+  readonly #lanTasks: () => readonly LanTask[];
 
   /**
    * Creates the view of the zones that one task has.
    * @param zone returns the current zone of a network; an empty one for an unknown network
+   * @param nodeTasks returns the current tasks of the node
    */
-  constructor(task: SandboxTask, networks: readonly SandboxNetwork[], zone: (networkId: string) => NetworkZone) {
+  constructor(
+    task: SandboxTask,
+    networks: readonly SandboxNetwork[],
+    zone: (networkId: string) => NetworkZone,
+    nodeTasks: () => readonly LanTask[] = () => [],
+  ) {
+    this.#lanTasks = task.lan ? nodeTasks : () => [];
     this.#zone = zone;
     this.#task = task;
     this.#networks = networks
@@ -117,7 +127,7 @@ export class SandboxNames {
     const { key, type } = query;
     if (query.class !== CLASS_IN && query.class !== CLASS_ANY) return REFUSED;
     if (type === TYPE.AXFR || type === TYPE.IXFR) return REFUSED;
-    const records = this.#lookup(key, type === TYPE.AAAA ? this.#ipv6First : this.#networks);
+    const records = this.#lookupLinked(key) ?? this.#lookup(key, type === TYPE.AAAA ? this.#ipv6First : this.#networks);
     if (records) {
       const asked = recordsOfType(records, type);
       if (asked.addresses.length === 0) return EMPTY;
@@ -126,6 +136,16 @@ export class SandboxNames {
     const range = readReverseName(key);
     if (range) return this.#reverse(range, type);
     return this.#task.isConfined ? NO_SUCH_NAME : FOREIGN;
+  }
+
+  /** The alias of a link comes before every other name. */
+  #lookupLinked(key: string): NameRecords | undefined {
+    for (const { networkId, links } of this.#task.attachments) {
+      const link = links?.map(readLink).find(({ alias }) => nameKey(alias) === key);
+      const records = link && this.#zone(networkId).lookup(nameKey(link.name));
+      if (records) return records;
+    }
+    return undefined;
   }
 
   #lookup(key: string, networks: readonly NamedNetwork[]): NameRecords | undefined {
@@ -148,14 +168,18 @@ export class SandboxNames {
         if (records) return records;
       }
     }
-    return this.#lookupOwn(key, networks[0]) ?? fallback;
+    const own = this.#lookupOwn(key, networks[0]);
+    const inLan = lookUpInLan(key, this.#task, this.#lanTasks());
+    // Without an overlay network, the task's own address is only a stand-in for the one in the LAN.
+    return networks.length === 0 ? (inLan ?? own) : (own ?? fallback ?? inLan);
   }
 
   /** Gives the task its own address for its own names, in whatever state it is. */
   #lookupOwn(key: string, network: NamedNetwork | undefined): NameRecords | undefined {
     if (!this.#ownKeys.includes(key)) return undefined;
     const { attachments, ownAddress } = this.#task;
-    const { addressPrefix = ownAddress, addressPrefix6 } = attachments.find((one) => one.networkId === network?.id) ?? {};
+    const { addressPrefix = ownAddress, addressPrefix6 } =
+      attachments.find((one) => one.networkId === network?.id) ?? {};
     if (addressPrefix === undefined) return undefined;
     return {
       four: recordSet([bareAddress(addressPrefix)], TASK_TTL_SECONDS, 4),
@@ -190,14 +214,20 @@ export class SandboxNames {
 
   #reverse(range: IpRange, type: number): Resolution {
     const address = singleAddress(range);
-    for (const network of address === undefined ? [] : this.#networks) {
-      const owner = this.#hasAddress(address!, network) ? this.#task.name : this.#zone(network.id).reverse(address!);
-      if (owner === undefined) continue;
-      if (type !== TYPE.PTR && type !== TYPE.ANY) return EMPTY;
-      return { kind: "pointer", name: `${owner}.${network.name}`, ttlSeconds: TASK_TTL_SECONDS };
+    const name = address && this.#nameOf(address);
+    if (name) {
+      return type === TYPE.PTR || type === TYPE.ANY ? { kind: "pointer", name, ttlSeconds: TASK_TTL_SECONDS } : EMPTY;
     }
     const isOurs = this.#networks.some(({ subnets }) => subnets.some((subnet) => includes(subnet, range)));
     return isOurs || this.#task.isConfined ? NO_SUCH_NAME : FOREIGN;
+  }
+
+  #nameOf(address: string): string | undefined {
+    for (const network of this.#networks) {
+      const owner = this.#hasAddress(address, network) ? this.#task.name : this.#zone(network.id).reverse(address);
+      if (owner !== undefined) return `${owner}.${network.name}`;
+    }
+    return reverseInLan(address, this.#task, this.#lanTasks());
   }
 
   #hasAddress(address: string, network: NamedNetwork): boolean {

@@ -23,10 +23,12 @@ export function sandboxServers(
   inherited: () => readonly Upstream[],
 ): (() => readonly Upstream[]) | undefined {
   const { task, namespacePath } = sandbox;
-  // Inside of the sandbox, that address is this resolver itself.
-  const addresses = (task.nameServers ?? []).filter((one) => one !== RESOLVER_ADDRESS);
-  const named = upstreamsAt(addresses).map((server) => ({ ...server, ...wayTo(server.address, sandbox) }));
+  const named = serversAt(task.nameServers).map((server) => ({ ...server, ...wayTo(server.address, sandbox) }));
   if (named.length > 0) return () => named;
+  if (asksEngineServers(task)) {
+    const ofEngine = engineServers(sandbox);
+    return () => ofEngine;
+  }
   if (!task.administersNetwork) return isClosed(task) ? () => [] : undefined;
   return () => seenFromSandbox(inherited(), namespacePath).filter((one) => one.namespacePath || !isClosed(task));
 }
@@ -38,12 +40,53 @@ export function sandboxServers(
  */
 export function trustedServers({ task, networks }: NamedSandbox): readonly Upstream[] | undefined {
   if (task.administersNetwork || isClosed(task)) return undefined;
-  const named = upstreamsAt((task.nameServers ?? []).filter((one) => one !== RESOLVER_ADDRESS));
+  const isOfEngine = asksEngineServers(task);
+  const named = serversAt(isOfEngine ? task.engineDns?.servers : task.nameServers);
   const outside = named.filter(
-    ({ address }) =>
-      (isOutside(address) || address.includes("%")) && !networks.some((one) => !one.ingress && isOn(one, address)),
+    ({ address }) => (isOfEngine || isOutside(address) || address.includes("%")) && !isAmong(networks, address),
   );
   return named.length > 0 && outside.length === 0 ? undefined : outside;
+}
+
+/** Returns whether the servers of the task's engine take the place of the host's. */
+export function asksEngineServers({ nameServers, engineDns }: SandboxTask): boolean {
+  return serversAt(nameServers).length === 0 && serversAt(engineDns?.servers).length > 0;
+}
+
+/** Inside of the sandbox, the resolver's address is this resolver itself. */
+function serversAt(addresses: readonly string[] = []): readonly Upstream[] {
+  return upstreamsAt(addresses.filter((one) => one !== RESOLVER_ADDRESS));
+}
+
+/**
+ * The engine's servers are asked like those of a service. But the host's administrator has chosen them, so a loopback
+ * address means the host, and a task's list of destinations need not name them.
+ */
+function engineServers(sandbox: NamedSandbox): readonly Upstream[] {
+  const { task, namespacePath, networks } = sandbox;
+  const all = serversAt(task.engineDns?.servers);
+  if (isClosed(task) || task.administersNetwork) {
+    const reachable = all.filter(
+      ({ address }) => isAmong(networks, address) || (!isClosed(task) && isOutside(address)),
+    );
+    if (reachable.length === 0 && !isClosed(task)) return all;
+    return reachable.map((server) => ({ ...server, namespacePath }));
+  }
+  return all.map((server) => {
+    if (isAmong(networks, server.address)) return { ...server, namespacePath };
+    const isLeftToHost = !task.hasWayOut || !isOutside(server.address) || isForbidden(task, server.address);
+    return isLeftToHost ? server : { ...server, ...wayTo(server.address, sandbox) };
+  });
+}
+
+function isForbidden(task: SandboxTask, address: string): boolean {
+  const grants = taskGrants(task);
+  return grants !== undefined && !allowsDestination(grants, address, { protocol: "udp", port: 53 });
+}
+
+/** The ingress network has no name servers. */
+function isAmong(networks: readonly SandboxNetwork[], address: string): boolean {
+  return networks.some((one) => !one.ingress && isOn(one, address));
 }
 
 /** The engine's own networks may give a standalone container a way out. */
@@ -56,8 +99,7 @@ function wayTo(address: string, sandbox: NamedSandbox): Pick<Upstream, "namespac
   const { task, namespacePath } = sandbox;
   if (task.administersNetwork || isClosed(task)) return { namespacePath };
   // The host must not ask in the task's place what its list forbids.
-  const grants = taskGrants(task);
-  if (grants && !allowsDestination(grants, address, { protocol: "udp", port: 53 })) return { namespacePath };
+  if (isForbidden(task, address)) return { namespacePath };
   const network = sandbox.networks.find((one) => isOn(one, address));
   // The ingress network has no name servers, but its default subnet hides those of many LANs, such as 10.0.0.2.
   if (network) return network.ingress ? {} : { namespacePath };

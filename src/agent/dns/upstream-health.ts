@@ -17,7 +17,7 @@ import type { UpstreamAnswer } from "./upstream-message.js";
 
 /** The servers that a task's queries go to. */
 export interface ServerList {
-  /** The service that has chosen them; empty for those of the host. */
+  /** The service that has chosen them, or the word for the engine; empty for those of the host. */
   readonly ownerId: string;
   readonly servers: () => readonly Upstream[];
   /** Whether the task administers its network. */

@@ -8,13 +8,26 @@ import { engineNetworkBody } from "../../model/network/lan-networks.js";
 import { Semaphore } from "../concurrency.js";
 import type { EngineClient } from "./engine-client.js";
 import { isStatus } from "./engine-error.js";
-import type { EngineNetwork } from "./engine-types.js";
+import type { ContainerDetails, EngineNetwork } from "./engine-types.js";
 
 /** Only the name says that a network is ours: the engine refuses labels on one that is made from a configuration. */
 const OWN_NAME = /^tswarm-.+-[a-z0-9]{25}$/;
 
 export function engineNetworkName({ id, spec }: Network): string {
   return `tswarm-${spec?.annotations?.name}-${id}`;
+}
+
+/** Returns the addresses that the engine has given a container, by the ids of the cluster's networks. */
+export function addressesOn(
+  networks: readonly Network[],
+  { NetworkSettings: settings }: ContainerDetails,
+): Readonly<Record<string, readonly string[]>> {
+  const entries = networks.map((network) => {
+    const { IPAddress: four = "", GlobalIPv6Address: six = "" } =
+      settings?.Networks?.[engineNetworkName(network)] ?? {};
+    return [network.id, [four, six].filter((address) => address !== "")];
+  });
+  return Object.fromEntries(entries);
 }
 
 export class EngineNetworks {

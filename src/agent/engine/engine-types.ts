@@ -111,6 +111,10 @@ export interface ContainerDetails {
     readonly SandboxKey?: string;
     /** The host's ports by the container's port, such as "80/tcp". */
     readonly Ports?: Readonly<Record<string, readonly { readonly HostPort: string }[] | null>>;
+    /** The container's addresses by the name of the network. */
+    readonly Networks?: Readonly<
+      Record<string, { readonly IPAddress?: string; readonly GlobalIPv6Address?: string }>
+    > | null;
   };
   readonly Config: {
     readonly Hostname: string;

@@ -11,6 +11,7 @@ import { KeyedQueue } from "../../async/keyed-queue.js";
 import { storedResults } from "../../model/ingress/check-results.js";
 import { withPrefixLength } from "../../model/network/address.js";
 import { ALLOW_TO_LABEL } from "../../model/network/allow-lists.js";
+import { type EngineDns, usesEngineDns } from "../../model/network/engine-dns.js";
 import { ingressAttachment } from "../../model/network/ingress-attachment.js";
 import { networkOfNode } from "../../model/network/node-local-networks.js";
 import { hasLists, listsOf, readTaskLists, type TaskLists, withLists } from "../../model/network/task-allow-lists.js";
@@ -18,7 +19,7 @@ import { assignedPorts } from "../../model/ports/publish-rows.js";
 import type { PrimaryAnswer } from "../../model/readiness/primary-claims.js";
 import type { Readiness } from "../../model/readiness/readiness.js";
 import type { PortNote } from "../../model/status/task-report.js";
-import { TaskError, type TaskSandbox } from "../runtime/contract.js";
+import { type LanAddresses, TaskError, type TaskSandbox } from "../runtime/contract.js";
 import type { ActivateOptions, DrainOptions, TaskNetwork } from "../worker/sandbox-lifecycle.js";
 import type { ContainerChange } from "./data-plane/data-plane-protocol.js";
 import type { NetworkKey } from "./encryption/network-key-ring.js";
@@ -48,6 +49,8 @@ export interface AgentNetworkOptions extends SandboxSockets, TaskRecordsOptions,
   /** Without it, no route is checked. */
   readonly connectAsProxy?: RouteChecksOptions["connect"];
   readonly freezes?: RouteChecksOptions["freezes"];
+  /** Returns the present settings of the node's engine. */
+  readonly engineDns?: () => EngineDns | undefined;
   /** Fills in the placeholders of a task. @throws TaskError */
   readonly expand: (task: Task) => Task;
 }
@@ -176,8 +179,10 @@ export class AgentNetwork implements TaskNetwork {
   async connect(assigned: Task, hostname = this.#tasks.get(assigned.id)?.task.hostname): Promise<TaskSandbox> {
     const { namespacePath, expand } = this.#options;
     const task = expand(assigned);
-    const { task: read, networks } = readTask(task, hostname);
-    const known = this.#tasks.get(read.id);
+    const { task: described, networks } = readTask(task, hostname);
+    const known = this.#tasks.get(described.id);
+    const engineDns = known ? known.task.engineDns : this.#engineDnsFor(task);
+    const read = { ...described, ...(engineDns && { engineDns }) };
     // The worker's record of an adopted task may be older than its last change of a list.
     const local = known && hasLists(known.task) ? withLists(read, known.task) : read;
     if (local.allowTo && (local.lan || networkOfNode(task))) {
@@ -186,9 +191,14 @@ export class AgentNetwork implements TaskNetwork {
         true,
       );
     }
-    const { silentRoutes, checks } = known?.task ?? {};
+    const { silentRoutes, checks, lanAddresses } = known?.task ?? {};
     await this.#sandboxes.build(
-      { ...local, ...(silentRoutes && { silentRoutes }), ...(checks && { checks }) },
+      {
+        ...local,
+        ...(silentRoutes && { silentRoutes }),
+        ...(checks && { checks }),
+        ...(lanAddresses && { lanAddresses }),
+      },
       networks,
     );
     if (known?.state !== EndpointState.ENDPOINT_ACTIVE) {
@@ -205,6 +215,15 @@ export class AgentNetwork implements TaskNetwork {
       hostname: local.hostname,
       ...this.#sandboxes.resolverFiles(task, local),
     };
+  }
+
+  /** On the networks `host` and `bridge`, the engine itself applies its settings to every task. */
+  #engineDnsFor(task: Task): EngineDns | undefined {
+    return usesEngineDns(task) || networkOfNode(task) ? this.#options.engineDns?.() : undefined;
+  }
+
+  engineDnsOf(taskId: string): EngineDns | undefined {
+    return this.#tasks.get(taskId)?.task.engineDns;
   }
 
   setAllowLists({ id, serviceAnnotations }: Task): Promise<void> {
@@ -225,6 +244,14 @@ export class AgentNetwork implements TaskNetwork {
     if (!current) return;
     const applied = this.#options.dataPlane.change({ kind: "task", task: current });
     await Promise.all([applied.then((problems) => this.#records.report(problems)), this.#sandboxes.addNames(current)]);
+  }
+
+  async setLanAddresses(taskId: string, lanAddresses: LanAddresses): Promise<void> {
+    const stored = this.#tasks.get(taskId);
+    if (!stored) return;
+    const task = { ...stored.task, lanAddresses };
+    this.#tasks.set(taskId, { ...stored, task });
+    await Promise.all([this.#sandboxes.addNames(task), this.#records.checkpoint.record()]);
   }
 
   /** Returns the text of the resolv.conf and the hosts file that a task gets. */
@@ -325,6 +352,11 @@ export class AgentNetwork implements TaskNetwork {
   withdraw(taskId: string): void {
     this.#endWatches(taskId);
     this.#records.withdraw(taskId);
+    // The engine may give the addresses to the next task while this sandbox lingers.
+    if (Object.keys(this.#tasks.get(taskId)?.task.lanAddresses ?? {}).length === 0) return;
+    this.setLanAddresses(taskId, {}).catch(({ message }: Error) =>
+      this.#records.report([{ place: taskId, text: message }]),
+    );
   }
 
   async release(taskId: string): Promise<void> {

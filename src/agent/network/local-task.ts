@@ -11,6 +11,7 @@ import { askedTarget, portNumbers } from "../../model/ingress/http-targets.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import { ISOLATED_LABEL, taskName } from "../../model/labels/task-label.js";
 import { bareAddress, canonicalPrefix, withPrefixLength } from "../../model/network/address.js";
+import type { EngineDns } from "../../model/network/engine-dns.js";
 import { hasClosedDns } from "../../model/network/internal-dns.js";
 import { answersOnly } from "../../model/network/internal-tasks.js";
 import { type Ipv6Egress, ipv6EgressOf } from "../../model/network/ipv6-egress.js";
@@ -27,7 +28,8 @@ import { mayAdministerNetwork, readHostPrivileges } from "../../model/privileges
 import { isConfined } from "../../model/rehearsal.js";
 import { hasComposeMeaning } from "../../model/stacks/compose-meaning.js";
 import { containerOf, readWorkload } from "../../model/workload.js";
-import { TaskError } from "../runtime/contract.js";
+import type { LanNetwork } from "../dns/lan-names.js";
+import { type LanAddresses, TaskError } from "../runtime/contract.js";
 import { type NetworkFacts, readNetwork } from "./network-facts.js";
 
 export interface PublishedPort {
@@ -54,6 +56,8 @@ export interface LocalAttachment {
   readonly addressPrefix6?: string;
   /** Further names of a task without a service; those of a service are in its row. */
   readonly aliases?: readonly string[];
+  /** A standalone container's values of `--link`. */
+  readonly links?: readonly string[];
   /** The task that holds the address, in the sandbox of a standalone container, which has one for each network. */
   readonly taskId?: string;
   /** The number of the interface; by default the attachment's position. */
@@ -92,6 +96,8 @@ export interface LocalTask extends TaskLists {
   /** The task's own name servers and search domains, if it was given any. */
   readonly nameServers?: readonly string[];
   readonly searchDomains?: readonly string[];
+  /** The settings that the engine had when the sandbox was built, if they apply to the task. */
+  readonly engineDns?: EngineDns;
   /** Whether none of its networks in the cluster lets the host ask name servers for it. */
   readonly hasClosedDns?: boolean;
   /** Whether the container sets {@link UNPRIVILEGED_PORT_START} itself. */
@@ -123,7 +129,9 @@ export interface LocalTask extends TaskLists {
   /** The ports that the task's rows report; see port-reports.ts. */
   readonly listening?: ListeningPorts;
   /** Present for a task to which the engine adds macvlan or ipvlan interfaces. They have the default route, unless all are internal. */
-  readonly lan?: { readonly hasGateway: boolean };
+  readonly lan?: { readonly hasGateway: boolean; readonly networks?: readonly LanNetwork[] };
+  /** The addresses that the engine has given it there, while its container runs. */
+  readonly lanAddresses?: LanAddresses;
   /** Present for a standalone container, whose namespace the agent shares with the engine. */
   readonly shared?: ContainerNamespace & EngineNetworking;
 }
@@ -187,7 +195,7 @@ export function readTask(
   const { privileged, privilegedHook = false } = readHostPrivileges(containerOf(task.spec)?.labels ?? {});
   const stack = task.serviceAnnotations?.labels[STACK_LABEL];
   const sysctls = Object.keys(containerOf(task.spec)?.sysctls ?? {}).map(sysctlPath);
-  const lans = lanNetworksOf(task);
+  const lan = readLan(task);
   const ipv6Egress = ipv6EgressOf(task);
   return {
     networks,
@@ -207,7 +215,7 @@ export function readTask(
       ...(dns.search.length > 0 && { searchDomains: dns.search }),
       ...(sysctls.includes(UNPRIVILEGED_PORT_START) && { setsPortStart: true }),
       ...(mayAdministerNetwork(privileged || privilegedHook, capabilityAdd) && { administersNetwork: true }),
-      ...(lans.length > 0 && { lan: { hasGateway: lans.some(({ spec }) => !spec?.internal) } }),
+      ...(lan && { lan }),
       ...(task.annotations?.labels[ISOLATED_LABEL] !== undefined && { isIsolated: true, hasClosedDns: true }),
       ...(hasClosedDns(task) && { hasClosedDns: true }),
       ...readTaskLists(task.serviceAnnotations?.labels),
@@ -218,6 +226,17 @@ export function readTask(
       ...(http && { http: { ...http, networkId: attachments[0]!.networkId } }),
     },
   };
+}
+
+function readLan(task: Task): LocalTask["lan"] {
+  const lans = lanNetworksOf(task);
+  if (lans.length === 0) return undefined;
+  const networks = lans.map(({ id, spec }) => ({
+    id,
+    name: spec?.annotations?.name ?? id,
+    aliases: task.networks.find(({ network }) => network?.id === id)?.aliases ?? [],
+  }));
+  return { hasGateway: lans.some(({ spec }) => !spec?.internal), networks };
 }
 
 /** Returns the ports of a task to which the cluster sends clients from outside. The routed ones come first, because a note names only a few. */

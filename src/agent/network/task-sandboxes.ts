@@ -102,7 +102,7 @@ export class TaskSandboxes {
     const { boundAddress, owner } = this.#options;
     const addresses = local ? this.#ownAddresses(local) : [];
     return {
-      resolvConf: resolvConf(task, hostResolverConfig()),
+      resolvConf: resolvConf(task, hostResolverConfig(), local?.engineDns),
       hosts: hostsFile(task, local?.hostname ?? "", addresses, boundAddress ?? owner.tunnelAddress),
     };
   }

@@ -37,6 +37,9 @@ export interface TaskSandbox {
 }
 
 /** What the runtime knows about a task after starting it. */
+/** A task's addresses of either family, by the ids of its macvlan and ipvlan networks. */
+export type LanAddresses = Readonly<Record<string, readonly string[]>>;
+
 export interface StartedTask {
   /** The task's process id on the host; 0 when the task has already ended. */
   readonly pid: number;
@@ -44,6 +47,7 @@ export interface StartedTask {
   readonly containerId?: string;
   /** Host ports that the runtime itself opened for the task; absent where the agent's network code does that. */
   readonly ports?: readonly PortConfig[];
+  readonly lanAddresses?: LanAddresses;
   /** True when the task's image declares ports, and the task has no health check that says when it serves. */
   readonly exposesPorts?: boolean;
   /** True when the image declares a TCP port, with or without a health check. */

@@ -10,7 +10,7 @@ import type { PrimaryAnswer } from "../../model/readiness/primary-claims.js";
 import type { Readiness } from "../../model/readiness/readiness.js";
 import type { PortNote, TaskReport } from "../../model/status/task-report.js";
 import { backOffMs } from "../retry-backoff.js";
-import type { TaskSandbox } from "../runtime/contract.js";
+import type { LanAddresses, TaskSandbox } from "../runtime/contract.js";
 import { PortWatch } from "./port-watch.js";
 
 export interface ActivateOptions {
@@ -40,6 +40,8 @@ export interface TaskNetwork {
   connect(task: Task, hostname?: string): Promise<TaskSandbox>;
   /** Applies the allow lists that a changed assignment has to the task's sandbox, if there is one. */
   setAllowLists?(task: Task): Promise<void>;
+  /** Lets the task's names lead to the addresses that its runtime has given it, until it is withdrawn. */
+  setLanAddresses?(taskId: string, addresses: LanAddresses): Promise<void>;
   /** Puts the running task into rotation, in DNS and in the load balancers, once it listens on its ports. Idempotent. */
   activate(task: Task, options?: ActivateOptions): Promise<void>;
   /** Waits as long as the task is out of rotation while another one of its service is in, or until the signal is aborted. */
@@ -159,6 +161,13 @@ export class SandboxLifecycle {
     }
     this.#network.setAllowLists?.(task).catch(({ message }: Error) => {
       this.#deps.log(`${this.#label}: cannot change its allow lists: ${message}`, "warning");
+    });
+  }
+
+  /** The task runs already, so a failure only costs it these names. */
+  async setLanAddresses(addresses: LanAddresses): Promise<void> {
+    await this.#network.setLanAddresses?.(this.#taskId, addresses).catch(({ message }: Error) => {
+      this.#deps.log(`${this.#label}: its names may not resolve on macvlan and ipvlan networks: ${message}`, "warning");
     });
   }
 

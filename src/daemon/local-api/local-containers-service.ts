@@ -13,6 +13,7 @@ import {
   type SetNetworksRequest,
 } from "../../api/generated/tswarm/v1/attachment.js";
 import type { Log } from "../../log/log.js";
+import { linksIn, linksOption } from "../../model/network/container-links.js";
 import { unary } from "../../rpc/server-call.js";
 import { failedPrecondition, invalidArgument, unavailable } from "../../rpc/status-error.js";
 import { type LocalService, localService } from "./local-server.js";
@@ -27,7 +28,10 @@ export function localContainersService(attachments: () => ContainerAttachments |
       async ({ containerId, networkMode: mode, networks: configs, known, engineConnects }: SetNetworksRequest) => {
         const here = attachments();
         if (!here) throw failedPrecondition("this node cannot attach containers to networks");
-        const networks = configs.map(({ target, aliases, addresses }) => ({ target, aliases, addresses }));
+        const networks = configs.map(({ target, aliases, addresses, driverAttachmentOpts }) => {
+          const links = linksIn(driverAttachmentOpts);
+          return { target, aliases, addresses, ...(links.length > 0 && { links }) };
+        });
         try {
           await here.setNetworks(containerId, { mode, networks, known, isEngineConnecting: engineConnects === true });
         } catch (error) {
@@ -50,8 +54,13 @@ function toMessage({ container, attachments }: ListedContainer): AttachedContain
     containerId,
     name,
     networkMode,
-    networks: networks.map(({ target, aliases, addresses }) =>
-      NetworkAttachmentConfig.fromPartial({ target, aliases: [...aliases], addresses: [...addresses] }),
+    networks: networks.map(({ target, aliases, addresses, links = [] }) =>
+      NetworkAttachmentConfig.fromPartial({
+        target,
+        aliases: [...aliases],
+        addresses: [...addresses],
+        driverAttachmentOpts: linksOption(links),
+      }),
     ),
     attached: attachments.flatMap(attachedNetworks),
     known: [...known],

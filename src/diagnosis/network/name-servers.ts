@@ -7,6 +7,7 @@ import {
 } from "../../api/generated/tswarm/v1/network_report.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { stackOf } from "../../model/labels/stack-labels.js";
+import { CHOSEN_BY_ENGINE } from "../../model/network/engine-dns.js";
 import { readWorkload } from "../../model/workload.js";
 import { nameList } from "../../operations/name-list.js";
 import { serviceName } from "../../operations/objects.js";
@@ -35,10 +36,11 @@ export function nameServerProblems(snapshot: ClusterSnapshot, nowMs: number): re
     for (const server of network?.nameServers ?? []) {
       const { ownerId, address, hasFallback, failure } = server;
       const owner = snapshot.services.get(ownerId);
-      const isUsed = owner ? readWorkload(owner.spec?.task).settings.dns.nameservers.includes(address) : ownerId === "";
+      const isOfHost = ownerId === "" || ownerId === CHOSEN_BY_ENGINE;
+      const isUsed = owner ? readWorkload(owner.spec?.task).settings.dns.nameservers.includes(address) : isOfHost;
       // Tasks do not notice a server that fails at once, if the next one answers.
       const isNoticed = !hasFallback || failure === Failure.TIMEOUT;
-      if (isUsed && isNoticed && isIP(address)) getOrAdd(byOwner, ownerId, () => []).push({ ...server, node });
+      if (isUsed && isNoticed && isIP(address)) getOrAdd(byOwner, owner?.id ?? "", () => []).push({ ...server, node });
     }
   }
   return [...byOwner.values()].map((servers) => problemOf(snapshot, servers, nowMs));
@@ -52,6 +54,12 @@ export function serverCheck(snapshot: ClusterSnapshot, node: Node, address: stri
   const { kind, service } = peerFinder(snapshot)(address, node.id);
   if (service) return tsctl("why", serviceName(service));
   return isIP(address) && ["outside", "node"].includes(kind) ? onHost(node, `dig @${address}`) : undefined;
+}
+
+/** Returns the command that shows a host's choice of a server. */
+function settingsCommand({ address, ownerId }: Reported): string {
+  if (address === SYSTEMD_RESOLVED) return "resolvectl status";
+  return ownerId === CHOSEN_BY_ENGINE ? "cat /etc/docker/daemon.json" : "cat /etc/resolv.conf";
 }
 
 function problemOf(snapshot: ClusterSnapshot, all: readonly Reported[], nowMs: number): Problem {
@@ -87,11 +95,7 @@ function problemOf(snapshot: ClusterSnapshot, all: readonly Reported[], nowMs: n
     explains: isOutage ? hurt.map(({ id }) => id) : [],
     summary: `tasks on ${nameList(nodes.map(({ name }) => name))} ${effect} external names`,
     cause: `name server ${address} ${FAILURES[failure] ?? "fails"}: ${sum("failed")} of ${sum("queries")} queries have failed${also}${refusal ? `; ${refusal.found}; ${refusal.remedy}` : advice}`,
-    command:
-      inspection ??
-      check ??
-      removal ??
-      onHost(node, address === SYSTEMD_RESOLVED ? "resolvectl status" : "cat /etc/resolv.conf"),
+    command: inspection ?? check ?? removal ?? onHost(node, settingsCommand(servers[0]!)),
     sinceMs: nowMs - ageMs,
   };
   if (owner) return problem;

@@ -19,9 +19,9 @@ export const LABEL_NAMES: readonly Label[] = [
     tswarm.internal-dns tswarm.network-encryption`),
   ...named({ places: ["node"] }, `tswarm.public-address`),
   ...named({ places: ["service"], isInternal: true }, `tswarm.placement.platforms tswarm.migration.hold
-    tswarm.stack.stopped com.tswarm.wide-integers tswarm.node-addresses tswarm.proxy-ports tswarm.private-ports
-    tswarm.default-clients tswarm.pre-start.of tswarm.stack.joined-volumes tswarm.resolved-images tswarm.stack.variables
-    tswarm.stack.set-by-hand tswarm.stack.overrides tswarm.stack.defaults tswarm.stack.no-restart
+    tswarm.stack.stopped com.tswarm.wide-integers com.tswarm.engine-dns tswarm.node-addresses tswarm.proxy-ports
+    tswarm.private-ports tswarm.default-clients tswarm.pre-start.of tswarm.stack.joined-volumes tswarm.resolved-images
+    tswarm.stack.variables tswarm.stack.set-by-hand tswarm.stack.overrides tswarm.stack.defaults tswarm.stack.no-restart
     tswarm.stack.stopped-by-user tswarm.docker-socket-default com.tswarm.service-digest com.tswarm.sent-while-held`),
   ...named({ places: ["cluster"], isInternal: true }, `tswarm.client. tswarm.dashboard-token. tswarm.ingress-subnet-size
     tswarm.encrypts-public-traffic tswarm.rehearsal-of`),

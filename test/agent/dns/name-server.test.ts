@@ -89,7 +89,7 @@ kernelTest.serial("other names go to the host's name servers, in the host's name
   t.like(good.asked.at(-1), { transport: "tcp" });
   await digShort(box, "web", "AAAA");
   await digShort(box, "-x", "10.0.1.200");
-  await digShort(box, "tasks.nosuch.shop");
+  await digShort(box, "tasks.idle.shop");
   t.deepEqual(
     good.names().filter((name) => !/example\.com$/i.test(name)),
     [],

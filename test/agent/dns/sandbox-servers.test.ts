@@ -1,6 +1,6 @@
 import test from "ava";
 import { upstreamsAt } from "../../../src/agent/dns/resolv-conf.js";
-import { sandboxServers } from "../../../src/agent/dns/sandbox-servers.js";
+import { sandboxServers, trustedServers } from "../../../src/agent/dns/sandbox-servers.js";
 import { SHOP } from "./sandbox.js";
 
 const networks = [
@@ -44,12 +44,36 @@ for (const [kind, source, address, wanted] of [
   ["only public", "inherited", "10.0.0.2", "host"],
   ["no destination", "own", "10.0.1.2", "sandbox"],
   ["no destination", "inherited", "192.0.2.53", "nowhere"],
+  ["ordinary", "engine's", "192.0.2.53", "sandbox only-to-check"],
+  ["ordinary", "engine's", "127.0.0.1", "host"],
+  ["ordinary", "engine's", "10.0.0.2", "host"],
+  ["ordinary", "engine's", "10.0.1.2", "sandbox"],
+  ["open internal", "engine's", "192.0.2.53", "host"],
+  ["closed", "engine's", "192.0.2.53", "nowhere"],
+  ["closed", "engine's", "127.0.0.1", "nowhere"],
+  ["closed", "engine's", "10.0.1.2", "sandbox"],
+  ["VPN", "engine's", "192.0.2.53", "sandbox"],
+  ["VPN", "engine's", "127.0.0.53", "host"],
+  ["closed VPN", "engine's", "127.0.0.53", "nowhere"],
+  ["only public", "engine's", "192.168.0.53", "host"],
+  ["no destination", "engine's", "192.0.2.53", "nowhere"],
 ] as const) {
   test(`${kind}: the ${source} server ${address} is asked from ${wanted}`, (t) => {
     const nameServers = source === "own" ? [address] : [];
-    const task = { id: "t", name: "t", hostname: "t", attachments: [], nameServers, ...TASKS[kind] };
+    const engineDns = { servers: source === "inherited" ? [] : [address], search: [], options: [] };
+    const task = { id: "t", name: "t", hostname: "t", attachments: [], nameServers, engineDns, ...TASKS[kind] };
     const inherited = () => upstreamsAt(source === "own" ? [] : [address]);
     const [server] = (sandboxServers({ task, namespacePath: "sandbox", networks }, inherited) ?? inherited)();
     t.is(server ? `${server.namespacePath ?? "host"} ${server.fromHost ?? ""}`.trim() : "nowhere", wanted);
   });
 }
+
+test("the host asks the engine's servers for listed names, except for one on the task's networks", (t) => {
+  const trusted = (...servers: string[]) => {
+    const engineDns = { servers, search: [], options: [] };
+    const task = { id: "t", name: "t", hostname: "t", attachments: [], engineDns, ...TASKS["only public"] };
+    return trustedServers({ task, namespacePath: "sandbox", networks });
+  };
+  t.deepEqual(trusted("127.0.0.1", "10.0.1.2", "10.0.0.2"), upstreamsAt(["127.0.0.1", "10.0.0.2"]));
+  t.is(trusted("10.0.1.2"), undefined);
+});

@@ -119,6 +119,7 @@ const misses = (peer: string): Reported => ({ gossipMissingNodeIds: [idOf(peer)]
 
 const HOSTS: readonly (readonly [title: string, reported: readonly Reported[], problem?: RegExp])[] = [
   ["hosts share a name server", [server(), server()], /^error cluster: tasks on h1, h2 .* 18 of 20 /],
+  ["an engine's name server fails", [server({ ownerId: "engine" })], /^error h1: .* cat \/etc\/docker\/daemon.json$/],
   ["the first name server is silent", [server({ hasFallback: true })], /^warning h1: .* are slow/],
   ["the first name server refuses", [server({ hasFallback: true, failure: Failure.REFUSED })]],
   ["black holes meet at one node", [hole("h3"), hole("h3"), hole("h1")], /between h3 and h1, h2: .* eth0 mtu 1400$/],

@@ -36,6 +36,19 @@ const REQUESTS: readonly (readonly [title: string, body: unknown, mode: string, 
     "shop",
     [plain("shop"), plain("stock")],
   ],
+  [
+    "the links among the host's settings are those of the first network",
+    {
+      HostConfig: { NetworkMode: "shop", Links: ["db:sql"] },
+      NetworkingConfig: { EndpointsConfig: { shop: {}, stock: { Links: ["a", "b:c"] }, back: {} } },
+    },
+    "shop",
+    [
+      { ...plain("shop"), driverAttachmentOpts: { "tswarm.links": "db:sql" } },
+      { ...plain("stock"), driverAttachmentOpts: { "tswarm.links": "a b:c" } },
+      plain("back"),
+    ],
+  ],
 ];
 
 for (const [title, body, mode, networks] of REQUESTS) {
@@ -51,7 +64,7 @@ test("the engine creates a container without a network, for the OCI runtime that
   };
   const HostConfig = { Memory: 7, NetworkMode: "none", Runtime: "tswarm" };
   t.deepEqual(createForRuntime(body), { Image: "a", HostConfig });
-  t.is(createWarnings(body).length, 2);
+  t.is(createWarnings(body).length, 1);
   t.deepEqual(createWarnings({ Image: "a" }), []);
   t.throws(() => createForRuntime({ HostConfig: { Runtime: "kata" } }), {
     message: /^--runtime kata cannot be used on a swarm network; /,

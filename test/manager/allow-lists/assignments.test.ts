@@ -11,6 +11,7 @@ import { storeSettings } from "../../../src/manager/features/ingress/settings.js
 import { PRESENT_LISTS } from "../../../src/manager/features/networks/allow-lists/assignments.js";
 import { evictionReason } from "../../../src/manager/task-rules/eviction.js";
 import { ADDRESSES_LABEL, TUNNEL_ADDRESS_LABEL } from "../../../src/model/labels/node-labels.js";
+import { ENGINE_DNS_LABEL } from "../../../src/model/network/engine-dns.js";
 import { SERVICE_DIGEST_LABEL } from "../../../src/model/service-digest.js";
 import { AGENT_LABELS } from "../../agent-labels.js";
 import { nodeId, TestCluster } from "../test-cluster.js";
@@ -18,10 +19,10 @@ import { database, FROM, inContainer, LONG, report, storeUnchecked, TO, WITHOUT_
 
 const OFFICE = "203.0.113.0/24";
 
-/** Returns the labels of a task's service without its digest, with which every task is sent. */
+/** Returns the labels of a task's service without those with which every task is sent. */
 function labelsOf(task: Task | undefined): Record<string, string> | undefined {
   if (!task?.serviceAnnotations) return undefined;
-  const { [SERVICE_DIGEST_LABEL]: _, ...labels } = task.serviceAnnotations.labels;
+  const { [SERVICE_DIGEST_LABEL]: _digest, [ENGINE_DNS_LABEL]: _dns, ...labels } = task.serviceAnnotations.labels;
   return labels;
 }
 

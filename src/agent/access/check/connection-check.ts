@@ -12,6 +12,7 @@ import {
 import { unlessMissing } from "../../../host/missing-file.js";
 import { trackedConnections } from "../../../host/tracked-connections.js";
 import { taskLabel } from "../../../model/labels/task-label.js";
+import type { EngineDns } from "../../../model/network/engine-dns.js";
 import { networkOfNode } from "../../../model/network/node-local-networks.js";
 import { ownerTaskId } from "../../../model/sidecars.js";
 import { readWorkload } from "../../../model/workload.js";
@@ -30,6 +31,7 @@ export interface ConnectionCheckOptions {
   readonly controller: (taskId: string) => TaskController | undefined;
   /** Returns the files that a task gets at its start. It can change them afterwards, so they are never read. */
   readonly resolverFiles: (task: Task) => ResolverFiles;
+  readonly engineDns?: (taskId: string) => EngineDns | undefined;
   readonly names: Pick<NameServer, "unrecorded">;
 }
 
@@ -91,14 +93,16 @@ async function inTask<Result>(
 }
 
 /** A sidecar has the files of its owner. On the networks `host` and `bridge`, the engine derives them from the host's. */
-function filesOf({ tasks, resolverFiles }: ConnectionCheckOptions, task: Task): ResolverFiles {
+function filesOf({ tasks, resolverFiles, engineDns }: ConnectionCheckOptions, task: Task): ResolverFiles {
   const own = resolverFiles(tasks().find(({ id }) => id === ownerTaskId(task)) ?? task);
   const network = networkOfNode(task);
   if (network === undefined) return own;
   const read = (path: string) => unlessMissing(() => readFileSync(path, "utf8"));
   const ofHost = read("/etc/resolv.conf") ?? "";
   const isHidden = network === "bridge" && parseNameServers(ofHost).every(({ address }) => address.startsWith("127."));
-  const chosen = readWorkload(task.spec).settings.dns.nameservers.map((address) => `nameserver ${address}`);
+  const { nameservers } = readWorkload(task.spec).settings.dns;
+  const addresses = nameservers.length > 0 ? nameservers : (engineDns?.(task.id)?.servers ?? []);
+  const chosen = addresses.map((address) => `nameserver ${address}`);
   const usual = (isHidden && read("/run/systemd/resolve/resolv.conf")) || ofHost;
   const servers = chosen.length > 0 ? chosen : usual.split("\n").filter((line) => line.startsWith("nameserver"));
   return {

@@ -1,4 +1,5 @@
 /** Implements {@link ContainerPort}. The thread must have the host's mounts, where the engine's folders can be written. */
+import { hash } from "node:crypto";
 import {
   closeSync,
   ftruncateSync,
@@ -14,7 +15,7 @@ import {
 import { join } from "node:path";
 import { nameNamespace, namespaceExists, namespaceInode, namespacePath } from "../../../../netns/namespace.js";
 import { sandboxNamespace } from "../../../../overlay/names.js";
-import { unlessMissing } from "../../../host/missing-file.js";
+import { readIfExists, unlessMissing } from "../../../host/missing-file.js";
 import type { DataPlaneOptions } from "../data-plane/data-plane-protocol.js";
 import { sharedResolvConf } from "../resolver-files.js";
 import type { ContainerPort, KernelPort } from "./kernel-port.js";
@@ -37,10 +38,13 @@ export function containerPort(
     adopt: (sandboxId, source) => nameNamespace(nameOf(sandboxId), source),
     writeFiles(sandboxId, { path, folder, resolvConf, hosts }) {
       mkdirSync(links, { recursive: true, mode: 0o700 });
-      if (!readdirSync(links).includes(sandboxId)) symlinkSync(folder, join(links, sandboxId));
+      const isNew = !readdirSync(links).includes(sandboxId);
+      if (isNew) symlinkSync(folder, join(links, sandboxId));
       // The container has ended, and the engine may be writing the files of its next start. It would not finish a file that we have changed.
       if (namespaceInode(path) === undefined) return;
-      editInPlace(join(folder, "resolv.conf"), (text) => sharedResolvConf(text, resolvConf));
+      editInPlace(join(folder, "resolv.conf"), (text) =>
+        sharedResolvConf(text, resolvConf, isNew || isOfEngine(folder, text)),
+      );
       if (hosts !== undefined) editInPlace(join(folder, "hosts"), () => hosts);
     },
     shared: () => unlessMissing(() => readdirSync(links)) ?? [],
@@ -56,6 +60,12 @@ export function containerPort(
       rmSync(link);
     },
   };
+}
+
+/** The engine keeps the digest of the resolv.conf that it has last written. */
+function isOfEngine(folder: string, text: string): boolean {
+  const digest = readIfExists(join(folder, "resolv.conf.hash"));
+  return !digest || digest.trim() === `sha256:${hash("sha256", text)}`;
 }
 
 /** Changes a file without replacing it, because a container has its inode mounted. A container that was removed has no file. */

@@ -18,7 +18,7 @@ import { anonymousVolumes, anonymousVolumesOf, type EngineAnonymousVolume } from
 import type { ContainerFiles } from "../../engine/container-files.js";
 import type { ContainerCondition } from "../../engine/engine-containers.js";
 import { EngineError, ignoreGone, isStatus, NO_ANSWER } from "../../engine/engine-error.js";
-import type { EngineNetworks } from "../../engine/engine-networks.js";
+import { addressesOn, type EngineNetworks } from "../../engine/engine-networks.js";
 import type { ContainerDetails } from "../../engine/engine-types.js";
 import { isHostShuttingDown } from "../../host-shutdown.js";
 import { forTask } from "../../volumes/contract.js";
@@ -377,6 +377,7 @@ export class ContainerController implements TaskController {
       this.#container.anonymous ??= anonymousVolumes(found);
     }
     const ports = this.#task.network === "bridge" ? { ports: hostPorts(this.#task.task, found) } : {};
+    const lans = lanNetworksOf(this.#task.task);
     const declared = Object.keys(found.Config.ExposedPorts ?? {});
     const exposesPorts = !state.Health && declared.length > 0;
     const warning = this.#files.warning();
@@ -384,6 +385,7 @@ export class ContainerController implements TaskController {
       containerId,
       pid: state.Pid,
       ...ports,
+      ...(lans.length > 0 && { lanAddresses: addressesOn(lans, found) }),
       ...(exposesPorts && { exposesPorts }),
       ...(declared.some((port) => port.endsWith("/tcp")) && { declaresTcpPort: true }),
       ...(warning && { warning }),

@@ -93,6 +93,7 @@ export class RuntimeSteps {
     } catch (error) {
       fail(error);
     }
+    if (task.facts?.lanAddresses) await task.sandbox.setLanAddresses(task.facts.lanAddresses);
     if (task.facts?.warning) this.#deps.log(`${task.label}: Docker warns: ${task.facts.warning}`, "warning");
   }
 }

@@ -3,6 +3,7 @@ import { connectTcp, namespacePath, openNamespace } from "../../../../netns/inde
 import { sandboxNamespace } from "../../../../overlay/names.js";
 import { unaryHandler } from "../../../agent/calls/call-handler.js";
 import { NameServer } from "../../../agent/dns/name-server.js";
+import { EngineDnsReader } from "../../../agent/engine/engine-dns-reader.js";
 import { AgentNetwork } from "../../../agent/network/agent-network.js";
 import { isServing, loopbackPorts, servedPorts, silentPorts } from "../../../agent/network/kernel/listening-ports.js";
 import { INGRESS_SANDBOX } from "../../../agent/network/wanted/node-wanted.js";
@@ -18,6 +19,7 @@ import type { Part, PartContext } from "../part.js";
 export function network({ options, dataPlane, facts, parts }: PartContext): Part<AgentNetwork> {
   const { nodeId, settings, underlay, log } = options;
   const templateNode = templateNodeOf(nodeId, settings.hostname);
+  const engineDns = new EngineDnsReader(settings.stateDir, log);
   const offers = new AgentNetwork({
     owner: rowOwnerOf(options, facts()),
     boundAddress: underlay.boundAddress,
@@ -37,6 +39,7 @@ export function network({ options, dataPlane, facts, parts }: PartContext): Part
       return connectTcp(namespace, { address, port });
     },
     freezes: parts.freezes,
+    engineDns: () => engineDns.read(),
     expand: (task) => expandTask(task, templateNode),
     now: Date.now,
     log,

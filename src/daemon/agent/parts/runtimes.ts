@@ -2,6 +2,7 @@
 import { attachmentCalls } from "../../../agent/attachments/attachment-calls.js";
 import { ContainerAttachments } from "../../../agent/attachments/container-attachments.js";
 import { ContainerRecords } from "../../../agent/attachments/container-records.js";
+import { EngineDnsReader } from "../../../agent/engine/engine-dns-reader.js";
 import { announceAgent, attachedFolder } from "../../../agent/engine/oci-runtime.js";
 import { ClusterImages } from "../../../agent/images/cluster-images.js";
 import { imageAccess, namedImagesCall } from "../../../agent/images/image-calls.js";
@@ -82,6 +83,7 @@ export function attachments({ options, parts }: PartContext): Part<ContainerAtta
   if (!parts.containers) return {};
   const { runDir, settings, underlay, log } = options;
   announceAgent(settings.stateDir);
+  const engineDns = new EngineDnsReader(settings.stateDir, log);
   const offers = new ContainerAttachments({
     runDir,
     network: parts.network,
@@ -92,6 +94,7 @@ export function attachments({ options, parts }: PartContext): Part<ContainerAtta
     calls: attachmentCalls(() => parts.managers.ofSession()),
     takenPorts: () => parts.ports.taken,
     closePorts: () => parts.ipv6Clients.update(),
+    engineDns: () => engineDns.read(),
     nodeAddress: ownAddress(underlay),
     clock: systemClock,
     random: Math.random,

@@ -63,6 +63,7 @@ export function localTasks({ options: { nodeId, settings }, parts }: PartContext
       ...connectionCheck({
         ...assigned,
         names: parts.names,
+        engineDns: (taskId) => parts.network.engineDnsOf(taskId),
         resolverFiles: (task) => parts.network.resolverFiles(task),
       }),
     ],

@@ -57,11 +57,11 @@ export class AttachedNetworks {
 
   /** Sets the cluster networks of a container. @throws ApiError when the daemon refuses them */
   async set(containerId: string, { mode, networks, known = [], engineConnects }: NetworkChange): Promise<void> {
-    const requested = networks.map(({ target, aliases, addresses }) => ({
+    const requested = networks.map(({ target, aliases, addresses, driverAttachmentOpts }) => ({
       target,
       aliases: [...aliases],
       addresses: [...addresses],
-      driverAttachmentOpts: {},
+      driverAttachmentOpts: { ...driverAttachmentOpts },
     }));
     const request = { containerId, networkMode: mode, networks: requested, known: [...known], engineConnects };
     try {

@@ -8,6 +8,7 @@ import type { AttachedContainer, AttachedNetwork, AttachedPort } from "../../../
 import type { GatewayInterface, TaskNetworks } from "../../../api/generated/tswarm/v1/local_networks.js";
 import { taskIdOfContainer } from "../../../model/labels/container-task.js";
 import { NODE_LABEL } from "../../../model/labels/spec-labels.js";
+import { linksIn } from "../../../model/network/container-links.js";
 
 export type Fields = Readonly<Record<string, unknown>>;
 export type Labels = Readonly<Record<string, string>> | null;
@@ -214,7 +215,7 @@ function networksOf(
     return { bridge: { ...endpoint(networkId, live), Gateway: live?.router ?? "" } };
   }
   return Object.fromEntries(
-    networks.map(({ target, aliases, addresses }) => {
+    networks.map(({ target, aliases, addresses, driverAttachmentOpts }) => {
       const named = known.find((one) => one.target === target);
       const found = attached.find(({ network }) =>
         [network?.id, network?.spec?.annotations?.name].includes(named?.id || target),
@@ -222,7 +223,9 @@ function networksOf(
       // On a worker, only what was asked for is known until a container has started once.
       const name = found?.network?.spec?.annotations?.name ?? named?.name ?? target;
       const settings = endpoint(found?.network?.id ?? named?.id ?? "", isRunning ? found : undefined);
-      return [name, { ...settings, IPAMConfig: configOf(addresses), ...namesOf(aliases) }];
+      const links = linksIn(driverAttachmentOpts);
+      const asked = { IPAMConfig: configOf(addresses), Links: links.length > 0 ? links : null };
+      return [name, { ...settings, ...asked, ...namesOf(aliases) }];
     }),
   );
 }

@@ -2,6 +2,7 @@
  * Reads which networks a client requests for a container, and rewrites the request so that the engine creates the container for tswarm's OCI runtime,
  * with only the engine's own networks. Keys are compared without regard to case, as the engine does. This module is pure.
  */
+import { linksOption } from "../../../model/network/container-links.js";
 import { OCI_RUNTIME } from "../../../model/nodes/oci-runtime.js";
 import { ApiError } from "../../route.js";
 
@@ -12,6 +13,8 @@ export interface RequestedNetwork {
   readonly target: string;
   readonly aliases: readonly string[];
   readonly addresses: readonly string[];
+  /** Has the container's links on the network, if there are any. */
+  readonly driverAttachmentOpts?: Readonly<Record<string, string>>;
 }
 
 export interface RequestedNetworks {
@@ -28,20 +31,26 @@ export const EXCLUSIVE_MODE = /^((host|none)$|container:)/;
 export function readRequestedNetworks(body: unknown): RequestedNetworks {
   const mode = String(fieldOf(fieldOf(body, "hostconfig"), "networkmode") ?? "");
   const endpoints = endpointsOf(body);
-  const networks = endpoints.map(([name, settings]) => readEndpoint(name, settings));
+  // Older clients name the links on the first network only in the host's settings.
+  const ofMode = { links: fieldOf(fieldOf(body, "hostconfig"), "links") };
+  const networks = endpoints.map(([name, settings]) => {
+    const hasOwnLinks = name !== mode || fieldOf(settings, "links");
+    return readEndpoint(name, hasOwnLinks ? settings : { ...lowerCased(settings), ...ofMode });
+  });
   // Endpoints replace the default network, and are added to a network mode that was chosen explicitly.
   const isOther = mode !== "" && !endpoints.some(([name]) => name === mode);
   const isAdded = isOther && (networks.length === 0 || !ENGINE_NETWORK.test(mode));
-  const all = isAdded ? [readEndpoint(mode, {}), ...networks] : networks;
+  const all = isAdded ? [readEndpoint(mode, ofMode), ...networks] : networks;
   return { mode: isAdded || !isOther ? mode || (all[0]?.target ?? "") : all[0]!.target, networks: all };
 }
 
 /** Reads the settings of a container on one network. @throws ApiError for what networks of the cluster do not have */
 export function readEndpoint(target: string, settings: unknown): RequestedNetwork {
-  const { aliases, ipamconfig } = lowerCased(settings);
+  const { aliases, ipamconfig, links } = lowerCased(settings);
   const { ipv4address, ipv6address } = lowerCased(ipamconfig);
   const addresses = [ipv4address, ipv6address].filter((one): one is string => typeof one === "string" && one !== "");
-  return { target, aliases: Array.isArray(aliases) ? aliases.map(String) : [], addresses };
+  const options = Array.isArray(links) && links.length > 0 && { driverAttachmentOpts: linksOption(links.map(String)) };
+  return { target, aliases: Array.isArray(aliases) ? aliases.map(String) : [], addresses, ...options };
 }
 
 /**
@@ -52,16 +61,11 @@ export function createWarnings(body: unknown, ofEngine: readonly string[] = []):
   const ofCluster = endpointsOf(body)
     .filter(([name]) => !ofEngine.includes(name))
     .map(([, settings]) => lowerCased(settings));
-  const general = { macaddress: fieldOf(body, "macaddress"), links: fieldOf(fieldOf(body, "hostconfig"), "links") };
+  const general = { macaddress: fieldOf(body, "macaddress") };
   const ignored: readonly Fields[] = ofEngine.length === 0 ? [general, ...ofCluster] : ofCluster;
-  return [
-    ...(ignored.some(({ macaddress }) => macaddress)
-      ? ["MAC addresses on swarm networks are derived from IP addresses: the given one is ignored"]
-      : []),
-    ...(ignored.some(({ links }) => Array.isArray(links) && links.length > 0)
-      ? ["Links have no effect on swarm networks: containers reach each other by their names and aliases"]
-      : []),
-  ];
+  return ignored.some(({ macaddress }) => macaddress)
+    ? ["MAC addresses on swarm networks are derived from IP addresses: the given one is ignored"]
+    : [];
 }
 
 /**
