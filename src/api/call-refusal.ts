@@ -8,22 +8,19 @@ export interface CallRefusal {
     | `${"missing" | "unexecutable"}-command` // The program of a one-off task cannot be started.
     | "faulty-backup" // A failed backup has left a snapshot in the repository that must not be restored.
     | "unreadable-backup"; // The backup is damaged.
-  /** For a network in use: the task that has it, unless that one keeps running in its service. */
-  readonly taskId?: string | undefined;
   /** For the two kinds about backups, which a node reports to the leader. */
   readonly backupId?: string | undefined;
   readonly cause?: string | undefined;
 }
 
 const KIND_TRAILER = "tswarm-refusal";
-const TASK_TRAILER = "tswarm-refusal-task";
 
 /** Returns the gRPC trailers in which clients get a refusal. */
 export function refusalTrailers(refusal: CallRefusal | undefined): Record<string, string> {
-  return refusal ? { [KIND_TRAILER]: refusal.kind, ...(refusal.taskId && { [TASK_TRAILER]: refusal.taskId }) } : {};
+  return refusal ? { [KIND_TRAILER]: refusal.kind } : {};
 }
 
 export function refusalIn(trailers: Readonly<Record<string, unknown>> | undefined): CallRefusal | undefined {
   const kind = trailers?.[KIND_TRAILER] as CallRefusal["kind"] | undefined;
-  return kind ? { kind, taskId: trailers?.[TASK_TRAILER] as string | undefined } : undefined;
+  return kind ? { kind } : undefined;
 }

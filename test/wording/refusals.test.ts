@@ -41,7 +41,7 @@ test("a client learns from the trailers that a network is in use, also in a batc
       t.throwsAsync(connection.call(ControlService.removeNetwork, { networkId: "", name }));
     t.notRegex((await remove("used")).message, /in use/);
     t.truthy(code.refusalOf(await remove("used"), "in-use"));
-    t.is(code.refusalOf(await remove("shop"), "in-use")?.taskId, "last");
+    t.truthy(code.refusalOf(await remove("shop"), "in-use"));
   }
 });
 

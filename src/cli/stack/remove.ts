@@ -44,11 +44,8 @@ export async function removeStacks(invocation: Invocation, isDown = false): Prom
       });
       for (const line of staying) display.tell(line);
       for (const line of await leftAnonymousVolumes(connection, spread)) display.warn(line);
-      const explanation = detach
-        ? `was not removed, because tasks that are still stopping use it; to remove it once they have stopped, run "tsctl stack rm ${stack}"`
-        : "is still in use and was not removed";
-      for (const { kind, name } of left) display.warn(`${kind} ${name} ${explanation}`);
-      isLeft ||= left.length > 0 && !detach;
+      for (const { kind, name } of left) display.warn(`${kind} ${name} is still in use and was not removed`);
+      isLeft ||= left.length > 0;
     });
     return failed || isLeft ? ExitCode.failure : ExitCode.success;
   } catch (error) {

@@ -33,6 +33,7 @@ import type { AskingSlot, HeldAddress } from "./network-pools.js";
 import { type AttachedNetworks, isNetworkAllocated } from "./network-record.js";
 import type { NodeNetworks } from "./node-networks.js";
 import type { PublishedPorts } from "./published-ports.js";
+import type { RemovedNetworks } from "./removed-networks.js";
 import { isSharedInSlot, sharableAddresses } from "./slot-sharing.js";
 import { isEndpointComplete, publishesOnIngress, taskNetworkIds, virtualIpNetworkIds } from "./wanted-endpoint.js";
 
@@ -49,6 +50,7 @@ export interface AllocationContext {
   readonly attached: AttachedNetworks;
   readonly ports: PublishedPorts;
   readonly nodeNetworks: NodeNetworks;
+  readonly removed: RemovedNetworks;
   /** Returns why a service waits. */
   readonly reasonOfService: (serviceId: string) => Refusal | string | undefined;
   readonly now: () => number;
@@ -82,7 +84,7 @@ export function nodeRules(context: AllocationContext): AllocationRules<"node"> {
         const known = present.get(id);
         if (known) return [known];
         try {
-          const network = allocatedNetwork(read, id);
+          const network = allocatedNetwork(read, id, context.removed);
           // The engine takes the first address for its load balancer, so the node gets only one, of IPv4.
           return [attachmentOf(context.attached.of(network), take(id, { families: [4] }), NO_ALIASES)];
         } catch (error) {
@@ -104,7 +106,7 @@ export function nodeRules(context: AllocationContext): AllocationRules<"node"> {
 }
 
 /** A service has a virtual IP of each family per network, and its ports. */
-export function serviceRules({ ingressId, localIds, ports }: AllocationContext): AllocationRules<"service"> {
+export function serviceRules({ ingressId, localIds, ports, removed }: AllocationContext): AllocationRules<"service"> {
   return {
     kind: "service",
     allocationOf: (service) => service.endpoint?.virtualIps ?? NOTHING,
@@ -115,7 +117,7 @@ export function serviceRules({ ingressId, localIds, ports }: AllocationContext):
       }
       const present = service.endpoint?.virtualIps ?? [];
       const virtualIps = virtualIpNetworkIds(service, ingressId(), localIds).flatMap((networkId) => {
-        allocatedNetwork(read, networkId);
+        allocatedNetwork(read, networkId, removed);
         const known = present.filter((held) => held.networkId === networkId);
         if (known.length > 0) return known;
         const name = service.spec?.annotations?.name;
@@ -137,7 +139,7 @@ export function serviceRules({ ingressId, localIds, ports }: AllocationContext):
 
 /** A task has an address of each family per network; then it is ready to be scheduled. */
 export function taskRules(context: AllocationContext): AllocationRules<"task"> {
-  const { ingressId, localIds, reasonOfService, attached, now } = context;
+  const { ingressId, localIds, reasonOfService, attached, removed, now } = context;
   return {
     kind: "task",
     allocationOf: taskAllocation,
@@ -159,7 +161,7 @@ export function taskRules(context: AllocationContext): AllocationRules<"task"> {
         return addresses;
       };
       const attachments = networkIds.map((networkId) => {
-        const network = attached.of(allocatedNetwork(read, networkId));
+        const network = attached.of(allocatedNetwork(read, networkId, removed));
         const { addresses: chosen = NO_CHOICE, aliases = NO_ALIASES } = configOn(task, networkId) ?? {};
         if (localIds.has(networkId)) return attachmentOf(network, NO_ADDRESSES, aliases);
         if (networkId === ingressId() && askedTarget(task)) {
@@ -250,12 +252,13 @@ function allocated(
  * Looks up a network whose subnets have been allocated.
  * @throws AllocationError for a network that is missing or has no subnet yet
  */
-function allocatedNetwork(read: StoreReader, id: string): Network {
+function allocatedNetwork(read: StoreReader, id: string, removed: RemovedNetworks): Network {
   const network = read.get("network", id);
   if (!network) throw new AllocationError(`network ${id} not found`, { kind: "subnet", id });
   if (!isNetworkAllocated(network)) {
     const name = network.spec?.annotations?.name ?? id;
-    throw new AllocationError({ kind: "no-subnet", network: name }, { kind: "subnet", id });
+    const remedy = removed.obstacleTo(network, read);
+    throw new AllocationError({ kind: "no-subnet", network: name, remedy }, { kind: "subnet", id });
   }
   return network;
 }

@@ -11,7 +11,7 @@ import type { IpRange } from "../../model/network/address.js";
 import { nodeLocalDriver } from "../../model/network/node-local-networks.js";
 import { hasLostNetworks } from "../../model/network/slot-addresses.js";
 import { parseRoutes } from "../../model/network/subnet-clash.js";
-import { isHostSilent } from "../../model/nodes/node-state.js";
+import { isDown, isHostSilent } from "../../model/nodes/node-state.js";
 import { RESTART_GRACE_MS, restartAnnouncement } from "../../model/nodes/restarts.js";
 import { refusedFields } from "../../model/status/task-report.js";
 import type { StoreEvent } from "../../store/change.js";
@@ -29,6 +29,7 @@ import { choosesSubnet, NetworkPools } from "./network-pools.js";
 import { AttachedNetworks, isNetworkAllocated, nodeLocalRecord } from "./network-record.js";
 import { NodeNetworks } from "./node-networks.js";
 import { PublishedPorts } from "./published-ports.js";
+import { RemovedNetworks } from "./removed-networks.js";
 import type { SubnetSource } from "./subnet-pool.js";
 import { isEndpointComplete } from "./wanted-endpoint.js";
 
@@ -54,6 +55,7 @@ export class Allocator implements Reconciler {
   readonly #ports = new PublishedPorts();
   readonly #attached = new AttachedNetworks();
   readonly #nodeNetworks = new NodeNetworks();
+  readonly #removed = new RemovedNetworks();
   readonly #dirtyNetworks = new Set<string>();
   /** Networks for which there was no subnet; one may become free when another network is removed. */
   readonly #waitingNetworks = new Set<string>();
@@ -81,6 +83,7 @@ export class Allocator implements Reconciler {
       attached: this.#attached,
       ports: this.#ports,
       nodeNetworks: this.#nodeNetworks,
+      removed: this.#removed,
       reasonOfService: (serviceId) => this.#services.waiting.refusalOf(serviceId),
       now: () => clock.now(),
       mayShare: options.mayShare,
@@ -102,6 +105,10 @@ export class Allocator implements Reconciler {
       if (isLocal) this.#localIds.add(network.id);
       if (!isNetworkAllocated(network)) this.#dirtyNetworks.add(network.id);
       else if (!isLocal) this.#restore("network", network.id, () => this.#pools.restore(network, nowMs));
+    }
+    for (const network of this.#removed.restore(read)) {
+      if (nodeLocalDriver(network) !== undefined) continue;
+      this.#restore("removed network", network.id, () => this.#pools.restore(network, nowMs));
     }
     for (const node of read.all("node")) {
       this.#restore("node", node.id, () => this.#nodes.restore(node));
@@ -143,11 +150,12 @@ export class Allocator implements Reconciler {
     }
     const dirty =
       this.#dirtyNetworks.size + this.#nodes.dirty.size + this.#services.dirty.size + this.#tasks.dirty.size;
-    return dirty > 0 || (this.#hasReleased && this.#hasExhaustedNetwork);
+    return dirty > 0 || this.#removed.isStale || (this.#hasReleased && this.#hasExhaustedNetwork);
   }
 
   async reconcile(): Promise<number | undefined> {
     this.#hasReleased = false;
+    this.#releaseRemoved();
     this.#retryExhausted();
     await this.#allocateNetworks();
     await this.#nodes.run();
@@ -169,6 +177,18 @@ export class Allocator implements Reconciler {
 
   get #hasExhaustedNetwork(): boolean {
     return this.#exhaustedNetworks.size > 0;
+  }
+
+  /** Releases the removed networks whose last task has ended. No allocation is in flight, so no task can still get one. */
+  #releaseRemoved(): void {
+    if (!this.#removed.isStale) return;
+    for (const id of this.#options.store.view((read) => this.#removed.takeUnused(read))) this.#pools.release(id);
+    for (const id of this.#waitingNetworks) {
+      this.#dirtyNetworks.add(id);
+      // What waits for this network may have another reason to report now.
+      this.#retry("subnet", id);
+    }
+    this.#waitingNetworks.clear();
   }
 
   /** Retries as many waiting objects as there are addresses for. */
@@ -222,6 +242,10 @@ export class Allocator implements Reconciler {
       const network = store.view((read) => read.get("network", id));
       this.#dirtyNetworks.delete(id);
       if (!network || isNetworkAllocated(network)) continue;
+      if (store.view((read) => this.#removed.obstacleTo(network, read))) {
+        this.#waitingNetworks.add(id);
+        continue;
+      }
       try {
         const local = nodeLocalDriver(network);
         const { ipam, driverState } =
@@ -266,6 +290,7 @@ export class Allocator implements Reconciler {
   }
 
   #handleNode(node: Node, previous: Node | undefined): void {
+    if (isDown(node) !== isDown(previous)) this.#removed.nodeChanged();
     // A task may be able to share an address now: its predecessor's host is silent, or the last of Docker's managers has moved.
     const hasNews = isHostSilent(node) !== isHostSilent(previous) || node.description !== previous?.description;
     if (hasNews || node.role !== previous?.role) this.#retryAllExhausted();
@@ -306,7 +331,10 @@ export class Allocator implements Reconciler {
     if (!isRemoved && !isOver(task)) {
       this.#resyncTask(task);
       if (hasLostNetworks(task)) this.#retrySlot(task);
-    } else if (this.#tasks.release(task.id, taskSlotKey(task))) {
+      return;
+    }
+    this.#removed.taskEnded(task);
+    if (this.#tasks.release(task.id, taskSlotKey(task))) {
       this.#hasReleased = true;
       this.#retrySlot(task);
     }
@@ -333,11 +361,9 @@ export class Allocator implements Reconciler {
     this.#dirtyNetworks.delete(network.id);
     this.#waitingNetworks.delete(network.id);
     this.#localIds.delete(network.id);
-    this.#pools.release(network.id);
+    this.#removed.add(network);
     this.#attached.forget(network.id);
     if (this.#ingressId === network.id) this.#useIngress(undefined);
-    for (const id of this.#waitingNetworks) this.#dirtyNetworks.add(id);
-    this.#waitingNetworks.clear();
   }
 
   #nodeGone(nodeId: string): void {

@@ -26,7 +26,7 @@ import { nameKey, type StoreReader } from "../../store/tables.js";
 import { subnetUse } from "../allocator/address-use.js";
 import { publishesOnIngress } from "../allocator/wanted-endpoint.js";
 import { mayBeginAccessDefault } from "../derived-defaults.js";
-import { checkNetworkUnderDocker, dockerManagers } from "../docker-guards/docker-managers.js";
+import { checkNetworkUnderDocker } from "../docker-guards/docker-managers.js";
 import { addExtension } from "../resource-records.js";
 import { isOver, isWanted } from "../task-rules/task-life.js";
 import { type ControlContext, controlMethods, type Methods } from "./context.js";
@@ -114,23 +114,28 @@ async function removeNetwork(
       throw failedPrecondition(`network ${name} is in use by service ${service.spec?.annotations?.name}`, {
         kind: "in-use",
       });
-    // Our own clients wait for tasks that are stopping. Docker's managers do not, and `docker stack rm` does not come back for the network.
-    const awaitsStops = dockerManagers(tx).length === 0;
-    const task = tx.find("task", "network", network.id).find((one) => !isOver(one) && (awaitsStops || isWanted(one)));
+    // A task that is stopping is no obstacle. The allocator keeps the subnet and the VXLAN id until it has ended.
+    const task = tx.find("task", "network", network.id).find((one) => keepsRunning(one, tx));
     if (task) {
-      const remedy = remedyFor(task, tx);
-      const taskId = remedy ? undefined : task.id;
-      throw failedPrecondition(`network ${name} is in use by task ${task.id}${remedy}`, { kind: "in-use", taskId });
+      throw failedPrecondition(`network ${name} is in use by task ${task.id}${remedyFor(task, tx)}`, {
+        kind: "in-use",
+      });
     }
     tx.remove("network", network.id);
   }, cause);
   return {};
 }
 
+/** The task of a removed service stops, even if the orchestrator has not told it yet. */
+function keepsRunning(task: Task, read: StoreReader): boolean {
+  const isAbandoned = task.serviceId !== "" && !read.get("service", task.serviceId);
+  return isWanted(task) && !isOver(task) && !isAbandoned;
+}
+
 /** A task keeps a network that its service has left until it is replaced, and the removal of a route replaces none. */
 function remedyFor(task: Task, read: StoreReader): string {
   const name = read.get("service", task.serviceId)?.spec?.annotations?.name;
-  if (name === undefined || !isWanted(task)) return "";
+  if (name === undefined) return "";
   return (
     ` of service ${name}; wait until the task is replaced; ` +
     `to replace the task now, run "tsctl service update --force ${name}"`

@@ -94,7 +94,7 @@ const REFUSAL = oneOf(
     "cold-start": "waits up to 30 s for the service's other nodes to return after a cold start",
     hold: "{hold}",
     "no-address": "no available IP addresses in network {network} ({subnets}){remedy}",
-    "no-subnet": "network {network} has no subnet yet",
+    "no-subnet": "network {network} has no subnet yet{remedy}",
     "no-ingress": "the service {text}, but there is no ingress network{command}",
     "port-refused": "port {port} {text}",
     "no-port": "no {protocol} port is available in {range}",

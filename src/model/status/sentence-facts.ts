@@ -10,13 +10,12 @@ import { ENGINE_PROBLEM_LABEL, ENGINE_UNPROVEN } from "../labels/node-labels.js"
 import { PHRASE, says } from "./sentences.js";
 
 const IN_USE = /\bin use by\b/;
-const USING_TASK = /is in use by task (\w+)$/;
 
 /** Returns an error's refusal, if it is of this kind. Docker's leader says only in words that something is in use. */
 export function refusalOf(error: unknown, kind: CallRefusal["kind"]): CallRefusal | undefined {
   const { message = "", refusal } = (error ?? {}) as { readonly message?: string; readonly refusal?: CallRefusal };
   if (refusal) return refusal.kind === kind ? refusal : undefined;
-  return kind === "in-use" && IN_USE.test(message) ? { kind, taskId: USING_TASK.exec(message)?.[1] } : undefined;
+  return kind === "in-use" && IN_USE.test(message) ? { kind } : undefined;
 }
 
 /** A move that 0.5.0 has stored has only the error. */

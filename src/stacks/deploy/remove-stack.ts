@@ -5,7 +5,7 @@ import { type Connection, unlessStatus } from "../../operations/connection.js";
 import { ClientError, unlessFailed } from "../../operations/failure.js";
 import { releasesIfAny } from "../../operations/history/releases.js";
 import { listTasks } from "../../operations/objects.js";
-import { type PollOptions, pollOrFail } from "../../operations/poll.js";
+import type { PollOptions } from "../../operations/poll.js";
 import { Status } from "../../operations/rpc-status.js";
 import { findStack, remove } from "../../rollout/clean-up.js";
 import type { StackObject } from "../../rollout/plan/plan.js";
@@ -25,7 +25,7 @@ export function isRemovedByDown({ kind }: StackObject): boolean {
 
 /**
  * Removes the objects of a stack, and waits until its tasks have stopped.
- * @returns what something else still uses: with `detach` the networks of tasks that are about to stop, otherwise what services of others refer to
+ * @returns the objects that stay, because something outside of the stack uses them
  * @throws ClientError when there is no such stack, or when it takes too long
  */
 export async function removeStack(
@@ -52,20 +52,5 @@ export async function removeStack(
   // One that has ended meanwhile is gone already.
   for (const { id } of runs) await unlessFailed(connection.call(ControlService.removeTask, { taskId: id }));
   if (!options.detach) await untilRemovedTasksStop(connection, stack, options);
-  let left = await removeAll(objects.filter(({ kind }) => kind !== "service"));
-  if (options.detach || left.length === 0) return left;
-  // A manager may take a moment to see that the last task has stopped.
-  const giveUpAtMs = options.now() + SETTLE_MS;
-  await pollOrFail(
-    options,
-    async () => {
-      left = await removeAll(left);
-      return left.length === 0 || options.now() >= giveUpAtMs || undefined;
-    },
-    (time) => `${left.map(({ kind, name }) => `${kind} ${name}`).join(", ")} cannot be removed within ${time}`,
-  );
-  return left;
+  return removeAll(objects.filter(({ kind }) => kind !== "service"));
 }
-
-/** How long objects in use are retried after the last task has stopped. It is short, because those that other services use never become free. */
-const SETTLE_MS = 2000;

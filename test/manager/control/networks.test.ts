@@ -135,7 +135,7 @@ test("the ingress network is replaced by a larger one while nothing is published
   await refusedAs(t, cluster.createNetwork("more", { ingress: true }), FAILED_PRECONDITION, /already present/);
 });
 
-test("a network is found by id and by name, and is not removed while in use", async (t) => {
+test("a network is found by id and by name, and is not removed while a service uses it", async (t) => {
   const cluster = await TestCluster.start(t, 1);
   const shop = await cluster.createNetwork("shop");
   const get = (name: string, networkId: string) =>
@@ -152,5 +152,8 @@ test("a network is found by id and by name, and is not removed while in use", as
   cluster.agents[0]!.outcome = () => TaskState.RUNNING;
   cluster.agents[0]!.stop();
   await cluster.call(ControlService.removeService, { serviceId: web.id });
-  await refusedAs(t, remove("shop"), FAILED_PRECONDITION, `network shop is in use by task ${task?.id}`);
+  await remove("shop");
+  await refusedAs(t, get("shop", ""), NOT_FOUND, "network shop not found");
+  const stopping = cluster.manager.store.view((read) => read.get("task", task!.id));
+  t.is(stopping?.status?.state, TaskState.RUNNING, "a task that still has to stop is no obstacle");
 });

@@ -1,14 +1,12 @@
 /** The networks of the swarm. Those of the node's own engine are not known here. */
 
-import { setTimeout as pause } from "node:timers/promises";
 import { ControlService } from "../../../api/generated/docker/swarmkit/v1/control.js";
 import { labelWarnings } from "../../../model/labels/label-faults.js";
 import { predefinedNetwork } from "../../../model/network/node-local-networks.js";
-import { refusalOf } from "../../../model/status/sentence-facts.js";
 import { readSubnetUse } from "../../../operations/address-use.js";
 import { type Connection, hasStatus, RpcError, UnreachableError } from "../../../operations/connection.js";
 import { releasesIfAny } from "../../../operations/history/releases.js";
-import { listNetworks, listServices, listTasks, networkName } from "../../../operations/objects.js";
+import { listNetworks, networkName } from "../../../operations/objects.js";
 import { Status } from "../../../operations/rpc-status.js";
 import { ApiError } from "../../route.js";
 import { toApiError } from "../api-errors.js";
@@ -64,7 +62,7 @@ export const networkHandlers: Handlers = {
     if (predefinedNetwork(network)) {
       throw new ApiError(403, `${networkName(network)} is a pre-defined network and cannot be removed`);
     }
-    await removeUnused(connection, network.id, call.signal);
+    await connection.call(ControlService.removeNetwork, { networkId: network.id, name: "" });
     return { status: 204 };
   },
 
@@ -94,35 +92,4 @@ async function forbidden(error: unknown, node: () => Connection): Promise<unknow
   const known = await toApiError(error, node);
   const isUnreachable = error instanceof UnreachableError && known instanceof ApiError && known.status === 503;
   return isUnreachable ? new ApiError(403, known.message) : known;
-}
-
-/** How long the removal of a network waits for stopping tasks: twice their default grace period. */
-const STOP_TIMEOUT_MS = 20_000;
-/** The retry interval while tasks stop. It is short, because a user waits and many tasks exit immediately. */
-const RETRY_DELAY_MS = 100;
-
-/**
- * Removes a network that no service uses. Tasks of services that were removed just before may still be stopping: `docker stack rm` does not come
- * back for their network, so they are waited for.
- */
-async function removeUnused(connection: Connection, networkId: string, signal: AbortSignal): Promise<void> {
-  const endMs = Date.now() + STOP_TIMEOUT_MS;
-  for (;;) {
-    try {
-      await connection.call(ControlService.removeNetwork, { networkId, name: "" });
-      return;
-    } catch (error) {
-      const taskId = refusalOf(error, "in-use")?.taskId;
-      const isLate = signal.aborted || Date.now() > endMs;
-      if (!taskId || isLate || !(await isOrphan(connection, taskId))) throw error;
-    }
-    await pause(RETRY_DELAY_MS);
-  }
-}
-
-/** Tells whether the service of a task is gone. */
-async function isOrphan(connection: Connection, taskId: string): Promise<boolean> {
-  const [task] = await listTasks(connection, { idPrefixes: [taskId] });
-  if (!task) return true;
-  return task.serviceId !== "" && (await listServices(connection, { idPrefixes: [task.serviceId] })).length === 0;
 }
