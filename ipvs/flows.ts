@@ -184,7 +184,8 @@ export function flowRulesOfChanges({ removed, added, changed }: ServiceChanges):
     else if (lost.length > 0 || awoken) rules.keep(after, lost, awoken);
     else rules.unchanged(after);
   }
-  for (const service of added) if (hasActiveDestination(service)) rules.keep(service);
+  // A new service whose destinations all drain may have taken them, and their connections, from one that was removed.
+  for (const service of added) if (service.destinations.length > 0) rules.keep(service);
   return rules;
 }
 

@@ -125,16 +125,7 @@ test.serial("a published port answers on every node, through scaling, killing, t
       "the tasks are gone",
       () => JSON.parse(cluster.control(["task", "ls", "--format", "json"])).length === 0,
     );
-    // Tasks marked for removal are no longer listed, but keep the network in use until they are deleted.
-    await cluster.until("the network can go", () => {
-      try {
-        cluster.control(["network", "rm", "shop"]);
-        return true;
-      } catch (error) {
-        if (/is in use by task/.test((error as Error).message)) return false;
-        throw error;
-      }
-    });
+    cluster.control(["network", "rm", "shop"]);
     // A node removes a sandbox after it has reported the end of the task.
     await cluster.until("no sandbox stays", () =>
       execFileSync("ip", ["netns", "ls"], { encoding: "utf8" })
@@ -281,9 +272,7 @@ test.serial("the first task of a network on its node can call a virtual IP at on
       t.is(status, 0, stderr);
     }
     cluster.control(["service", "rm", "web", ...networks.map((network) => `caller-${network}`)]);
-    // Tasks keep a network in use until they are deleted.
-    for (const network of networks)
-      await cluster.until(`${network} is removed`, () => cluster.outcome(["network", "rm", network]).status === 0);
+    cluster.control(["network", "rm", ...networks]);
   });
 });
 

@@ -67,8 +67,7 @@ export async function failingConnections(t: ExecutionContext, cluster: Cluster):
     t.notRegex(cluster.control(["why"]), /dbb|refused|backlog/, "they are no problems of the cluster");
     await watch(t, cluster, outside);
     cluster.control(["service", "rm", "db", "queue", "web", "worker"]);
-    // Tasks keep the network in use until they are deleted.
-    await cluster.until("the network is removed", () => cluster.outcome(["network", "rm", "faults"]).status === 0);
+    cluster.control(["network", "rm", "faults"]);
   } finally {
     cluster.run("client", ["nft", "delete table inet faults"]);
   }

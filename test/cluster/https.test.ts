@@ -1,8 +1,13 @@
 /** Takes two nodes from `ingress enable` to `ingress disable`, with real daemons, HAProxy, pebble and curl. test/https has the longer tests. */
 
+import { once } from "node:events";
 import { writeFileSync } from "node:fs";
+import { request } from "node:http";
 import { join } from "node:path";
-import { sandboxOfTask } from "../../scripts/demo/task-process.js";
+import { connect as connectTls } from "node:tls";
+import type { ExecutionContext } from "ava";
+import { connectTcp, openNamespace } from "../../netns/index.js";
+import { sandboxOfTask, taskProcess } from "../../scripts/demo/task-process.js";
 import { BACKEND, CLIENT, HttpsBed } from "../https/bed.js";
 import { KeepAliveLoad } from "../https/keep-alive-load.js";
 import type { Echo } from "../https/programs/backend.js";
@@ -120,6 +125,7 @@ kernelTest.serial("two labels give a service HTTPS on every node", { needs: NEED
   await cluster.until("a deployment ends with what it saw", () => deploys());
   await deploys("--strict");
   await followOuterAdvice(t, bed);
+  await removeWhileConnected(t, bed);
 
   await bed.tsctl("ingress", "disable", "--force");
   for (const node of HOSTS) {
@@ -129,3 +135,40 @@ kernelTest.serial("two labels give a service HTTPS on every node", { needs: NEED
     await t.throwsAsync(bed.request(node, SHOP), { code: "ECONNREFUSED" });
   }
 });
+
+/** Removes a service whose task ignores its stop signal, while each proxy has a WebSocket to it. */
+async function removeWhileConnected(t: ExecutionContext, bed: HttpsBed): Promise<void> {
+  const { cluster } = bed;
+  await bed.createService("chat", { host: SHOP, path: "/chat" }, [
+    "--stop-signal",
+    "SIGWINCH",
+    "--stop-grace-period",
+    "20m",
+  ]);
+  const untilServedBy = (service: string) =>
+    bed.untilServed(SHOP, { path: "/chat", holds: ({ body }) => body.startsWith(`{"service":"${service}"`) });
+  await untilServedBy("chat");
+  const task = taskProcess(running(cluster, "chat")[0]!.id);
+  const sockets = await Promise.all(
+    HOSTS.map(async (node) => {
+      using namespace = openNamespace(cluster.host(CLIENT).namespace);
+      const plain = connectTcp(namespace, { address: cluster.host(node).address, port: 443 });
+      const socket = connectTls({ socket: plain, servername: SHOP, ca: bed.root }).on("error", () => {});
+      t.teardown(() => void socket.destroy());
+      const upgrade = { connection: "Upgrade", upgrade: "websocket", "sec-websocket-key": "dGhlIHNhbXBsZSBub25jZQ==" };
+      const headers = { host: SHOP, "sec-websocket-version": "13", ...upgrade };
+      await once(request({ createConnection: () => socket, path: "/chat", headers }).end(), "upgrade");
+      return socket.resume();
+    }),
+  );
+  await bed.tsctl("service", "rm", "chat");
+  await untilServedBy("shop");
+  for (const socket of sockets) {
+    // This is a text frame with a mask of zeros.
+    socket.write(Buffer.from("\x81\x82\0\0\0\0hi", "latin1"));
+    const [frame] = (await once(socket, "data", { signal: AbortSignal.timeout(60_000) })) as [Buffer];
+    t.is(frame.subarray(2).toString(), "hi");
+  }
+  process.kill(task, "SIGKILL");
+  await cluster.until("the WebSockets end with their task", () => sockets.every(({ readable }) => !readable));
+}

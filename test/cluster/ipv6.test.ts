@@ -345,9 +345,11 @@ async function gone(t: ExecutionContext, cluster: Cluster): Promise<void> {
     const [four, six] = ask(client, ["AAAA", "tasks.web"], ["AAAA", "tasks.rr"]);
     return four === FORWARDED && six === FORWARDED;
   });
+  await cluster.until("the virtual addresses go with the last task", () => {
+    const seen = cluster.control(["net", "inspect", "shop", "--all", "--no-trunc"]);
+    return !seen.includes(` ${vip6} `) && !seen.includes(` ${vip4} `);
+  });
   await untilNoDrift(cluster);
-  const seen = cluster.control(["net", "inspect", "shop", "--all", "--no-trunc"]);
-  t.false(seen.includes(` ${vip6} `) || seen.includes(` ${vip4} `), seen);
   const sandbox = sandboxOfTask(client.id);
   t.false(ip(sandbox, "-6", "route", "show", "table", "local").includes(vip6!), "no route to the virtual address");
   cluster.control(["service", "rm", "probe"]);

@@ -42,11 +42,15 @@ const STAYS_CLOSED: ReadonlySet<string | undefined> = new Set(["EADDRNOTAVAIL", 
 interface Listener {
   /** Ends the connections of the clients that are no longer admitted. */
   endRefused(): void;
+  /** Takes no more clients. @returns a promise that resolves when the present ones have left */
+  drain?(): Promise<void>;
   close(): void;
 }
 
 export class PortProxy {
   readonly #listeners = new Map<string, Listener>();
+  /** The listeners of ports that are no longer published, while they have clients. */
+  readonly #draining = new Set<Listener>();
   readonly #maxDescriptors: number;
   #udp: UdpRelay | undefined;
   #tcpClients = 0;
@@ -74,11 +78,18 @@ export class PortProxy {
       }),
     ]);
     this.#admits = admission(ports.lists);
+    const published = new Set([...wanted.keys()].map(withoutAddress));
+    if (ports.lists) for (const listener of this.#draining) listener.endRefused();
     for (const [key, listener] of this.#listeners) {
       if (ports.lists) listener.endRefused();
       if (wanted.has(key)) continue;
-      listener.close();
       this.#listeners.delete(key);
+      // A port that has moved to other addresses admits fewer clients. One that is gone keeps them until their tasks end.
+      if (published.has(withoutAddress(key)) || !listener.drain) listener.close();
+      else {
+        this.#draining.add(listener);
+        void listener.drain().then(() => this.#draining.delete(listener));
+      }
     }
     const taken: string[] = [];
     this.#overLimit = [];
@@ -101,7 +112,7 @@ export class PortProxy {
   }
 
   close(): void {
-    for (const listener of this.#listeners.values()) listener.close();
+    for (const listener of [...this.#listeners.values(), ...this.#draining]) listener.close();
     this.#listeners.clear();
   }
 
@@ -136,6 +147,7 @@ export class PortProxy {
         for (const client of clients)
           if (isRefused(client)) client.resetAndDestroy().emit("error", new Error("not allowed"));
       },
+      drain: () => new Promise((resolve) => server.close(() => resolve())),
       close() {
         server.close();
         for (const connection of connections) connection.destroy();
@@ -148,6 +160,11 @@ export class PortProxy {
     const fd = await descriptorOf(bound ?? { protocol: "udp", address: "::", port });
     return this.#udp.serve(fd, port, bound !== undefined, (client) => this.#admits({ protocol: "udp", port }, client));
   }
+}
+
+/** Turns "tcp/[fd00::1]:80" into "tcp/80". */
+function withoutAddress(key: string): string {
+  return key.replace(/\[.*\]:/, "");
 }
 
 let bindings: Promise<typeof import("../../../netns/sockets.js")> | undefined;

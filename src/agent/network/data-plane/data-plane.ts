@@ -317,7 +317,7 @@ export class DataPlane {
     for (const { id, serviceId } of refusing.size > 0 ? this.wanted.tasks.values() : []) {
       if (refusing.has(serviceId)) this.#dirty.sandboxIds.add(id);
     }
-    const change = this.wanted.rows.apply(update);
+    const change = this.wanted.applyRows(update);
     this.#sandboxes.shared.forget(change.serviceKeys);
     for (const key of change.serviceKeys) this.#dirty.serviceKeys.add(key);
     for (const networkId of change.networkIds) this.#dirty.networkIds.add(networkId);

@@ -4,6 +4,7 @@ import { bareAddress } from "../../../model/network/address.js";
 import { NOT_TCP } from "../direct/direct-plan.js";
 import type { KernelPort } from "../kernel/kernel-port.js";
 import { describeServices, SandboxServices } from "../kernel/sandbox-services.js";
+import { CLOSED } from "../wanted/closed-frontends.js";
 import { INGRESS_SANDBOX } from "../wanted/node-wanted.js";
 import { ServiceMarks } from "../wanted/service-marks.js";
 import { key6Of, SharedDestinations } from "../wanted/virtual-services.js";
@@ -95,8 +96,8 @@ export class SandboxBalancers {
   /** Frees the marks of those of the services that are gone. */
   releaseMarks(keys: Iterable<string>): void {
     for (const key of keys) {
-      if (this.#wanted.rows.services.has(key)) continue;
-      for (const id of [key, key6Of(key)]) for (const suffix of ["", NOT_TCP]) this.#marks.release(id + suffix);
+      if (this.#wanted.rows.services.has(key) || this.#wanted.closed.rows.has(key)) continue;
+      for (const id of [key, key6Of(key)]) for (const suffix of ["", NOT_TCP, CLOSED]) this.#marks.release(id + suffix);
     }
   }
 
@@ -121,6 +122,7 @@ export class SandboxBalancers {
       marks: this.#marks,
       shared: this.shared,
       rows: this.#wanted.rows,
+      closed: this.#wanted.closed.rows,
     });
   }
 }

@@ -4,7 +4,7 @@ import { AF, type Family, kernelFamilies } from "../../../../ipvs/family.js";
 import { IPPROTO_TCP, IPS_DST_NAT } from "../../../../native-bindings/conntrack/constants.js";
 import { type ConntrackEntry, ConntrackSocket } from "../../../../native-bindings/conntrack/index.js";
 import { pairedIpv6 } from "../../../../overlay/paired-ipv6.js";
-import type { DirectPaths } from "./direct-paths.js";
+import type { DirectPath, DirectPaths } from "./direct-paths.js";
 
 /** The connections from the host to these ports of a task's gateway address. */
 export interface DirectTarget {
@@ -18,13 +18,17 @@ export function lostTargets(before: DirectPaths, after: DirectPaths): readonly D
   return [...before].flatMap(([id, old]) => {
     const now = after.get(id);
     if (now === old) return [];
-    const published = new Set(now?.ports.map(({ port }) => port));
+    const published = new Set(now && portsWithConnections(now));
     return [...old.kept].flatMap(([key, address]) => {
       const isKept = now?.kept.get(key) === address;
-      const ports = old.ports.map(({ port }) => port).filter((port) => !isKept || !published.has(port));
+      const ports = portsWithConnections(old).filter((port) => !isKept || !published.has(port));
       return ports.length > 0 ? { family: old.family, address, ports } : [];
     });
   });
+}
+
+function portsWithConnections({ ports, closedPorts = [] }: DirectPath): readonly number[] {
+  return [...ports, ...closedPorts].map(({ port }) => port);
 }
 
 /**

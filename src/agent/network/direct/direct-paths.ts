@@ -23,6 +23,8 @@ export interface MeshTask {
 export interface DirectPath extends DirectTasks {
   readonly family: Family;
   readonly ports: HostRulesInput["meshPorts"];
+  /** The ports that the service has lost. They keep their open connections. */
+  readonly closedPorts?: HostRulesInput["meshPorts"];
   /** See {@link directSlots}. */
   readonly slots: readonly (string | undefined)[];
   /** Whether the client's address selects the slot. */
@@ -37,6 +39,8 @@ export interface DirectPath extends DirectTasks {
 export interface DirectInput {
   readonly tasks: readonly MeshTask[];
   readonly shared: SharedDestinations;
+  /** The rows of the ports that services have lost, by their keys. */
+  readonly closed?: ReadonlyMap<string, ServiceRow>;
   /** Returns why the node has no direct path at all. It is called only where a task could have one. */
   readonly nodeDetour: () => Detour | undefined;
   /** Whether IPv6 clients reach the ports of a service through the kernel. */
@@ -51,12 +55,14 @@ export type DirectPaths = ReadonlyMap<string, DirectPath>;
 export function directPaths(input: DirectInput, before: DirectPaths): DirectPaths {
   const paths = new Map<string, DirectPath>();
   for (const [key, tasks] of Map.groupBy(input.tasks, ({ task, networkId }) => serviceKey({ ...task, networkId }))) {
-    const row = input.shared.rows.services.get(key);
-    if (!row || tcpPortsOf(row).length === 0) continue;
+    const closed = input.closed?.get(key);
+    const closedPorts = closed ? tcpPortsOf(closed) : [];
+    const row = input.shared.rows.services.get(key) ?? (closed && { ...closed, ports: [] });
+    if (!row || tcpPortsOf(row).length + closedPorts.length === 0) continue;
     const hasIpv6 = tasks.some(({ task }) => task.hasNativePorts);
     for (const family of hasIpv6 ? (["ip", "ip6"] as const) : (["ip"] as const)) {
       const id = family === "ip" ? key : key6Of(key);
-      const path = directPath(row, family, tasks, input, before.get(id));
+      const path = { ...directPath(row, family, tasks, input, before.get(id)), ...(closed && { closedPorts }) };
       paths.set(id, isDeepStrictEqual(path, before.get(id)) ? before.get(id)! : path);
     }
   }
@@ -80,7 +86,8 @@ function directPath(
     if (!task) continue;
     const detour = detourOf(task, gatewayAddress !== undefined, row) ?? input.nodeDetour();
     if (detour) detours.set(address, detour);
-    else if (weight > 0 && (family === "ip" || input.isNative(row))) direct.set(address, inFamily(gatewayAddress!));
+    else if (weight > 0 && ports.length > 0 && (family === "ip" || input.isNative(row)))
+      direct.set(address, inFamily(gatewayAddress!));
     const mayHaveConnections = direct.has(address) || (before?.kept.has(address) ?? true);
     if (gatewayAddress && mayHaveConnections) kept.set(address, inFamily(gatewayAddress));
   }

@@ -9,6 +9,7 @@ import type { DirectPaths } from "../direct/direct-paths.js";
 import { withoutDirect } from "../direct/direct-plan.js";
 import { type RowTable, serviceKey } from "../rows/row-table.js";
 import { withAlgorithm } from "../wanted/algorithms.js";
+import { withClosed } from "../wanted/closed-frontends.js";
 import { isBalancedNatively } from "../wanted/native-ports.js";
 import type { ServiceMarks } from "../wanted/service-marks.js";
 import {
@@ -34,6 +35,8 @@ export interface SandboxServicesOptions {
   readonly marks: ServiceMarks;
   readonly shared: SharedDestinations;
   readonly rows: RowTable;
+  /** The addresses and ports that only keep their open connections. */
+  readonly closed?: ReadonlyMap<string, ServiceRow>;
 }
 
 export class SandboxServices {
@@ -62,8 +65,11 @@ export class SandboxServices {
 
   get list(): readonly VirtualService[] {
     const { list } = this.#services;
-    if (this.#options.meshNetworkId === undefined) return list;
-    return this.#list.get([list], () => list.flatMap((service) => this.#restOf(service)));
+    const { meshNetworkId, marks } = this.#options;
+    return this.#list.get([list], () => {
+      const open = meshNetworkId === undefined ? list : list.flatMap((service) => this.#restOf(service));
+      return withClosed(open, this.#closedServices(), (id) => marks.of(id));
+    });
   }
 
   concerns(networkIds: ReadonlySet<string>): boolean {
@@ -116,6 +122,13 @@ export class SandboxServices {
     // A backend of weight 0 may be in no table, so its removal shows no drift; but its connections have to end.
     if (this.list.length > 0 && this.list !== this.#applied) this.apply();
     return 0;
+  }
+
+  #closedServices(): readonly VirtualService[] {
+    const { closed, balancer } = this.#options;
+    return [...(closed?.values() ?? [])].flatMap((row) =>
+      [this.#make(row), this.#make6(row)].flatMap((one) => withAlgorithm(one, row, balancer?.algorithms) ?? []),
+    );
   }
 
   #restOf(service: VirtualService): readonly VirtualService[] {

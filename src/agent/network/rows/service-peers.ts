@@ -14,7 +14,7 @@ export interface ServicePeers {
   readonly isAnotherRouted?: true;
   /** The ports that the other tasks listen on; undefined when none has reported any, not even that it has none. */
   readonly listening?: ListeningPorts;
-  /** Whether the service is gone from all of the task's networks, so that nothing leads to the task any more. */
+  /** Whether the service is gone from all of the task's networks, so that the task gets its stop signal at once. */
   readonly isRemoved: boolean;
   readonly drainTimeoutMs: number;
   /** For a member of a replicated application, the addresses of all members. They never close their connections. */

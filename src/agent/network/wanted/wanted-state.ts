@@ -9,6 +9,7 @@ import type { ClientPort } from "../../../../netns/host-firewall/traffic-paths.j
 import type { PacketRules } from "../../../../netns/packet-filter/rules.js";
 import { pairedIpv6 } from "../../../../overlay/paired-ipv6.js";
 import type { NodeWanted, Sandbox } from "../../../../overlay/wanted.js";
+import type { RowUpdate } from "../../../api/generated/tswarm/v1/link.js";
 import { LastResult } from "../../../async/last-result.js";
 import { bareAddress, canonicalIp } from "../../../model/network/address.js";
 import { gatewayCapacity } from "../../../model/network/gateway-subnet.js";
@@ -28,9 +29,10 @@ import { type TunnelNeeds, tunnelNeeds } from "../encryption/tunnel-wanted.js";
 import type { GatewayAddresses } from "../gateway-addresses.js";
 import type { LocalTask } from "../local-task.js";
 import type { NetworkFacts } from "../network-facts.js";
-import { RowTable } from "../rows/row-table.js";
+import { type RowChange, RowTable } from "../rows/row-table.js";
 import type { HostRulesInput } from "../rules/host-rules.js";
 import type { LanSource } from "../rules/sandbox-rules.js";
+import { ClosedFrontends } from "./closed-frontends.js";
 import { HostRulesCache } from "./host-rules-cache.js";
 import { type HostReach, hasIpv6Egress } from "./ipv6-egress.js";
 import { carriesIpv6, ipv6Blocker } from "./ipv6-support.js";
@@ -75,6 +77,7 @@ class PortLists {
 
 export class WantedState {
   readonly rows = new RowTable();
+  readonly closed = new ClosedFrontends();
   readonly networks = new Map<string, NetworkFacts>();
   readonly tasks = new Map<string, LocalTask>();
   readonly names = new NameAddresses();
@@ -108,6 +111,14 @@ export class WantedState {
 
   get gatewaySubnet(): string {
     return this.#addresses.subnet;
+  }
+
+  /** @param update one that names each changed service among the removed ones too */
+  applyRows(update: RowUpdate): RowChange {
+    this.closed.close(update, this.rows);
+    const change = this.rows.apply(update);
+    this.closed.trim(this.rows);
+    return change;
   }
 
   setIngress(ingress: IngressFacts): void {
@@ -154,6 +165,7 @@ export class WantedState {
     const input = {
       tasks: this.meshTasks(),
       shared,
+      closed: this.closed.rows,
       nodeDetour: () => detour.get([], () => this.#nodeDetour()),
       isNative: (row: ServiceRow) => this.isNative(row),
       isHashed: ({ algorithm }: ServiceRow) => algorithm === "source-hash" && algorithms?.includes(algorithm) === true,
@@ -342,8 +354,9 @@ export class WantedState {
     const network = this.ingress && this.networks.get(this.ingress.networkId);
     const { hasIpv6 } = this.#traits.facts;
     if (!network || ipv6Blocker(network, { hasIpv6, underlayMtu: this.#options.underlayMtu })) return false;
+    const closed = [...this.closed.rows.values()].filter(({ networkId }) => networkId === network.id);
     return (
-      [...this.rows.servicesOf(network.id).values()].some((row) => isBalancedNatively(row, this.rows)) ||
+      [...this.rows.servicesOf(network.id).values(), ...closed].some((row) => isBalancedNatively(row, this.rows)) ||
       [...this.tasks.values()].some((task) => task.hasNativePorts && task.ingressPorts.length > 0)
     );
   }
