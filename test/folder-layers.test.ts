@@ -171,7 +171,7 @@ const FEATURES: readonly Folder[] = [
     "default-encryption engine-dns ipv6-egress internal-dns internal-services load-balancing native-ipv6 network-changes publish-addresses shared-addresses",
   ),
   ...independent("stacks", "migration-holds project-files compose-meaning hostnames containers"),
-  ...independent("tasks", "lifecycle-hooks readiness schedules secret-variables sockets tmpfs-owners"),
+  ...independent("tasks", "lifecycle-hooks readiness schedules secret-variables sockets tmpfs-owners umask"),
   {
     folder: "features/monitoring/local-view",
     imports: `${CORE} ca`,

@@ -50,6 +50,7 @@ import { SECRET_VARIABLES } from "./features/tasks/secret-variables/feature.js";
 import { SIDECARS } from "./features/tasks/sidecars/feature.js";
 import { SOCKETS } from "./features/tasks/sockets/feature.js";
 import { TMPFS_OWNERS } from "./features/tasks/tmpfs-owners/feature.js";
+import { UMASK } from "./features/tasks/umask/feature.js";
 
 export const FEATURES: Features = combineFeatures([
   MIGRATION_HOLDS,
@@ -94,6 +95,7 @@ export const FEATURES: Features = combineFeatures([
   REPLACED_VALUES,
   SOCKETS,
   TMPFS_OWNERS,
+  UMASK,
   SECRET_VARIABLES,
   PROJECT_FILES,
   NOTIFICATIONS,

@@ -43,6 +43,7 @@ const SAMPLES: Readonly<Record<string, ServiceSpec>> = {
   "tmpfs-owners": ServiceSpec.fromPartial({
     task: { runtime: { $case: "container", value: { mounts: [OWNED_TMPFS] } } },
   }),
+  umask: ofContainer("com.tswarm.umask=027"),
   "secret-env": ofContainer("com.tswarm.secret-env.PASSWORD=password"),
   "project-files": ofContainer("com.tswarm.project-files=[]"),
   "cluster-images": specOf({ image: "tswarm.internal/app:1" }),

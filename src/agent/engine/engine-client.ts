@@ -24,6 +24,8 @@ export interface EngineRequest {
   readonly signal?: AbortSignal;
   /** The timeout for the complete answer, or for the beginning of a stream. Default: 60 s. */
   readonly timeoutMs?: number;
+  /** A newer version of the API than the usual one, and the setting that needs it. An older engine does not get the request. */
+  readonly needs?: { readonly version: string; readonly what: string };
 }
 
 /** The newest version of the API that this client was written for; an older engine is asked in its own version. */
@@ -92,6 +94,11 @@ export class EngineClient {
 
   /** Returns the version of the API that is used with the engine. @throws as {@link json} */
   async version(): Promise<string> {
+    const offered = await this.#offeredVersion();
+    return isOlder(offered, NEWEST_VERSION) ? offered : NEWEST_VERSION;
+  }
+
+  async #offeredVersion(): Promise<string> {
     const version = this.#version ?? this.#negotiateVersion();
     this.#version = version;
     try {
@@ -133,7 +140,7 @@ export class EngineClient {
         400,
       );
     }
-    return isOlder(newest, NEWEST_VERSION) ? newest : NEWEST_VERSION;
+    return newest;
   }
 
   async #send(request: EngineRequest, agent: Agent | false): Promise<IncomingMessage> {
@@ -148,10 +155,14 @@ export class EngineClient {
     }
   }
 
-  async #path({ path, query = {} }: EngineRequest): Promise<string> {
+  async #path({ path, query = {}, needs }: EngineRequest): Promise<string> {
+    if (needs && isOlder(await this.#offeredVersion(), needs.version)) {
+      const cause = `the Docker Engine is too old for ${needs.what}, which needs API version ${needs.version}`;
+      throw new EngineError(`${cause}; upgrade the Docker Engine on this node`, 400);
+    }
     const given = Object.entries(query).filter((pair): pair is [string, string] => pair[1] !== undefined);
     const text = given.length > 0 ? `?${new URLSearchParams(given)}` : "";
-    return `/v${await this.version()}${path}${text}`;
+    return `/v${needs?.version ?? (await this.version())}${path}${text}`;
   }
 
   async #request(request: EngineRequest, path: string, agent: Agent | false): Promise<IncomingMessage> {

@@ -2,6 +2,7 @@
 
 import type { Clock } from "../../async/clock.js";
 import { NODE_LABEL, TASK_LABEL } from "../../model/labels/spec-labels.js";
+import { UMASK_SINCE } from "../../model/umask.js";
 import type { ContainerRuns } from "./container-runs.js";
 import type { EngineClient } from "./engine-client.js";
 import { EngineError, ignoreGone, isStatus, NO_ANSWER } from "./engine-error.js";
@@ -193,11 +194,14 @@ export class EngineContainers {
 
   async #create(name: string, config: object): Promise<CreatedContainer> {
     type Answer = { readonly Id: string; readonly Warnings?: readonly string[] | null };
+    const hasUmask = (config as { readonly HostConfig?: { readonly Umask?: number } }).HostConfig?.Umask !== undefined;
     const { Id: id, Warnings: warnings } = await this.#client.json<Answer>({
       method: "POST",
       path: "/containers/create",
       query: { name },
       body: config,
+      // In an earlier version of the API, the engine would drop the umask in silence.
+      ...(hasUmask && { needs: { version: UMASK_SINCE.api, what: "a umask" } }),
       timeoutMs: SLOW_TIMEOUT_MS,
     });
     const others = warnings?.filter((line) => !OTHER_PLATFORM.test(line));

@@ -2,7 +2,7 @@
 import { ApiError, type Route } from "../route.js";
 
 /** The newest minor version of the API that is served; the major version is 1. */
-export const NEWEST_VERSION = 55;
+export const NEWEST_VERSION = 57;
 /** The oldest minor version that is served: API 1.24 introduced swarm mode. */
 export const OLDEST_VERSION = 24;
 

@@ -25,6 +25,7 @@ const FILTERS = [
   "before",
   "since",
   "exited",
+  "annotation",
 ];
 /** The timeout of a stop. It is very long, because the service's own grace period decides how long a task may take. */
 const STOP_TIMEOUT_MS = 3_600_000;
@@ -44,6 +45,8 @@ export function taskContainerRoutes(node: () => Connection, networks: NodeNetwor
           const labels = labelsOf(task);
           return (
             (isOn(call, "all") || filters.get("status").length > 0 || stateOf(task) === "running") &&
+            // A process has no annotations.
+            filters.get("annotation").length === 0 &&
             filters.allows("status", stateOf(task)) &&
             anyOf(filters.get("id"), (one) => task.id.startsWith(one)) &&
             anyOf(filters.get("name"), (one) => `/${containerName(task)}`.includes(one)) &&

@@ -14,7 +14,7 @@ export const LABEL_NAMES: readonly Label[] = [
   ...named({ places: ["container"] }, `com.tswarm.privileged com.tswarm.devices com.tswarm.gpus com.tswarm.systempaths
     com.tswarm.post-start com.tswarm.pre-stop com.tswarm.on-unhealthy com.tswarm.primary-check
     com.tswarm.primary-check.interval com.tswarm.primary-check.timeout com.tswarm.primary-check.retries
-    com.tswarm.primary-check.single com.tswarm.pull`),
+    com.tswarm.primary-check.single com.tswarm.pull com.tswarm.umask`),
   ...named({ places: ["cluster"] }, `tswarm.cert-grace-period tswarm.load-balancer tswarm.default-ipv6-egress
     tswarm.internal-dns tswarm.network-encryption`),
   ...named({ places: ["node"] }, `tswarm.public-address`),

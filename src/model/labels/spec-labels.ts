@@ -8,6 +8,7 @@ export const PRIVILEGED_LABEL = "com.tswarm.privileged";
 export const DEVICES_LABEL = "com.tswarm.devices";
 export const GPUS_LABEL = "com.tswarm.gpus";
 export const SYSTEM_PATHS_LABEL = "com.tswarm.systempaths";
+export const UMASK_LABEL = "com.tswarm.umask";
 export const PULL_LABEL = "com.tswarm.pull";
 
 /**

@@ -72,6 +72,34 @@ slowTest("docker runs containers, commands in them and builds, as with the engin
   t.is(docker("rm", "--force", "one"), "one");
 });
 
+/** Calls the API without a client, whose own version could be too old. */
+function callApi(path: string, body?: object) {
+  const post = body ? ["--header", "content-type: application/json", "--data", JSON.stringify(body)] : [];
+  return JSON.parse(String(execFileSync("curl", ["-s", "--unix-socket", socket, ...post, `http://docker${path}`])));
+}
+
+slowTest("a umask takes effect from API 1.56 on, and a task with one waits for such an engine", async (t) => {
+  const { ApiVersion: version } = callApi("/version");
+  const create = ["service", "create", "-d", "--name", "masked", "--no-resolve-image", "--image", IMAGE];
+  const label = (value: string) => ["--container-label", `com.tswarm.umask=${value}`];
+  t.regex(cluster.outcome([...create, ...label("089")]).stderr, /an octal number/);
+  cluster.control([...create, ...label("027"), "--", "sh", "-c", "umask; exec sleep 1000000"]);
+  if (Number(version.split(".")[1]) < 56) {
+    const reason = () => cluster.control(["service", "ps", "--no-trunc", "masked"]);
+    await until("the task waits", () => /needs a node of tswarm with Docker Engine 29\.8/.test(reason()));
+  } else {
+    t.is(await outputsOf("masked")(), "0027");
+    t.is(cluster.control(["exec", "masked.1", "--", "sh", "-c", "umask"]).trim(), "0027");
+    const HostConfig = { Umask: 0o077, Annotations: { mask: "private" } };
+    const { Id: id } = callApi("/v1.56/containers/create", { Image: IMAGE, Cmd: ["sh", "-c", "umask"], HostConfig });
+    t.is(docker("start", "--attach", id), "0077");
+    const filters = encodeURIComponent('{"annotation":["mask=private"],"is-task":["false"]}');
+    t.like(callApi(`/v${version}/containers/json?all=1&filters=${filters}`), { length: 1, 0: { Id: id } });
+    docker("rm", id);
+  }
+  await removeService("masked");
+});
+
 slowTest("BuildKit builds from a folder of the client", (t) => {
   const context = join(folder, "context");
   mkdirSync(context);

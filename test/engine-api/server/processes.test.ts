@@ -34,6 +34,7 @@ test("without an engine processes are listed as containers, inspected, read and 
     t.is(docker("inspect", "--type", "container", "--format", form, name), "clock true");
     t.is(docker("ps", "--filter", "network=time", "--format", "{{.Networks}}"), "time");
     t.is(docker("ps", "--filter", "network=ingress", "--quiet"), "");
+    t.is(docker("ps", "--filter", "annotation=any", "--quiet"), "");
     t.is(docker("network", "ls", "--format", "{{.Name}}"), "ingress\ntime");
     t.is(docker("network", "inspect", "--format", "{{range .Containers}}{{.Name}}{{end}}", "time"), name);
     await until("its output is logged", () => docker("logs", name).includes("it ticks"), { intervalMs: 100 });

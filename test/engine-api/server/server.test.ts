@@ -25,9 +25,9 @@ test("paths have a version that the server knows, or none", async (t) => {
   const { status, text, headers } = await ask("POST", `/v1.24${path}`, '{"Name":"web"}');
   t.deepEqual([status, JSON.parse(text)], [200, { id: "web/1", version: 24, query: "7", body: { Name: "web" } }]);
   t.is(headers["content-type"], "application/json");
-  t.like(JSON.parse((await ask("POST", path)).text), { version: 55 });
+  t.like(JSON.parse((await ask("POST", path)).text), { version: 57 });
   for (const [version, words] of [
-    ["1.56", "client version 1.56 is too new. Maximum supported API version is 1.55"],
+    ["1.58", "client version 1.58 is too new. Maximum supported API version is 1.57"],
     ["1.23", /^client version 1\.23 is too old\. Minimum supported API version is 1\.24/],
   ] as const) {
     const refused = await ask("POST", `/v${version}${path}`);
@@ -73,7 +73,7 @@ test("HEAD and GET of /_ping say the version, with and without one in the path",
   ] as const) {
     const { status, headers, text } = await ask(method, path, undefined, { connection: "keep-alive" });
     t.deepEqual([status, text], [200, method === "GET" ? "OK" : ""]);
-    t.like(headers, { "api-version": "1.55", ostype: "linux", swarm: "inactive" });
+    t.like(headers, { "api-version": "1.57", ostype: "linux", swarm: "inactive" });
     t.regex(String(headers["keep-alive"]), /timeout=(9\d|[1-9]\d\d)/, "Go's clients keep connections for 30 s");
   }
 });

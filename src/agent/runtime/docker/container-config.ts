@@ -21,6 +21,7 @@ import { unmasksSystemPaths } from "../../../model/privileges/system-paths.js";
 import { containerVariables } from "../../../model/secrets/secret-variables.js";
 import { hasComposeMeaning } from "../../../model/stacks/compose-meaning.js";
 import { stopGraceMs } from "../../../model/task-limits.js";
+import { umaskOf } from "../../../model/umask.js";
 import { engineNetworkName } from "../../engine/engine-networks.js";
 import type { ContainerDetails, ContainerMount } from "../../engine/engine-types.js";
 import { protocolName } from "../../network/local-task.js";
@@ -113,6 +114,7 @@ export function containerConfig(plan: ContainerPlan): object {
       Ulimits: spec.ulimits.map(({ name, soft, hard }) => ({ Name: name.toLowerCase(), Soft: soft, Hard: hard })),
       ReadonlyRootfs: spec.readOnly,
       Init: spec.init,
+      Umask: umaskOf(spec.labels),
       CapAdd: spec.capabilityAdd,
       CapDrop: spec.capabilityDrop,
       GroupAdd: spec.groups,
@@ -245,6 +247,7 @@ function extraRights({ privileged, devices, cdiDevices, gpus }: HostPrivileges):
 const NULLABLE_SETTINGS: ReadonlySet<string> = new Set([
   "MemorySwappiness",
   "Init",
+  "Umask",
   "StopTimeout",
   "Entrypoint",
   "MaskedPaths",

@@ -28,6 +28,8 @@ interface PruneReport {
 const REMOVAL_TIMEOUT_MS = 60 * 60 * 1000;
 /** The time limit for the sizes in a prune's report, which are left out when the engine takes longer. */
 const SIZES_TIMEOUT_MS = 30_000;
+/** Later versions of the API need not have the field `Volumes` in `/system/df`. */
+const LAST_WITH_VOLUME_SIZES = 52;
 const LIST_FILTERS = ["dangling", "name", "driver", "label"];
 
 /** Returns the routes that create, remove, prune and list dangling volumes. @param node the daemon of this node, which asks the leader */
@@ -139,7 +141,7 @@ class GuardedVolumes {
     const isPruned = pruneRule(call, version);
     const { volumes } = await this.#list(call, { dangling: ["true"] });
     const doomed = volumes.filter((volume) => names.has(volume.Name) && isPruned(volume));
-    const sizes = doomed.length === 0 ? undefined : await this.#sizes(call);
+    const sizes = doomed.length === 0 ? undefined : await this.#sizes(call, version);
     // Measuring takes long, and a service may have come to name a volume meanwhile.
     const needed = await this.#needed(doomed, "no volume was pruned");
     const deleted: string[] = [];
@@ -152,8 +154,8 @@ class GuardedVolumes {
     return { VolumesDeleted: deleted, SpaceReclaimed: deleted.reduce((sum, name) => sum + (sizes?.get(name) ?? 0), 0) };
   }
 
-  async #sizes(call: ServerCall): Promise<ReadonlyMap<string, number>> {
-    const url = `${versionOf(call)}/system/df?type=volume`;
+  async #sizes(call: ServerCall, version: number): Promise<ReadonlyMap<string, number>> {
+    const url = `/v1.${Math.min(version, LAST_WITH_VOLUME_SIZES)}/system/df?type=volume`;
     const request = { method: "GET", url, signal: call.signal, timeoutMs: SIZES_TIMEOUT_MS };
     const usage = (await this.engine.request(request).catch(() => undefined))?.body as VolumeList | undefined;
     return new Map(usage?.Volumes?.map(({ Name, UsageData }) => [Name, Math.max(0, UsageData?.Size ?? 0)]));

@@ -23,6 +23,8 @@ export class EngineProxy {
   readonly requests: string[] = [];
   /** The requests whose client went away before the end of the answer. */
   readonly abandoned: string[] = [];
+  /** The requests that create containers, as the client has sent them. */
+  readonly creations: { readonly url: string; body: string }[] = [];
   trouble = NO_TROUBLE;
   /** The API version that the proxy reports, such as "1.51", or undefined for the engine's own. */
   version: string | undefined;
@@ -68,6 +70,11 @@ export class EngineProxy {
         if (!response.writableEnded) this.abandoned.push(what);
         call.destroy();
       });
+      if (what === "POST /containers/create") {
+        const creation = { url: incoming.url!, body: "" };
+        this.creations.push(creation);
+        incoming.on("data", (part: Buffer) => (creation.body += part));
+      }
       incoming.pipe(call);
     });
     this.#server.on("connection", (socket: Socket) => {
@@ -122,7 +129,7 @@ export class EngineProxy {
 
   /** Rewrites the faked API version in a request's path, because the real engine does not accept versions newer than its own. */
   #path({ url = "" }: IncomingMessage): string {
-    return this.version === undefined ? url : url.replace(`/v${this.version}/`, "/v1.41/");
+    return this.version === undefined ? url : url.replace(/^\/v[\d.]+\//, "/v1.41/");
   }
 }
 

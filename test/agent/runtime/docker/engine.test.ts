@@ -11,7 +11,7 @@ import type { DockerExecutor } from "../../../../src/agent/runtime/docker/docker
 import type { Task } from "../../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { systemClock } from "../../../../src/async/clock.js";
-import { TASK_LABEL } from "../../../../src/model/labels/spec-labels.js";
+import { TASK_LABEL, UMASK_LABEL } from "../../../../src/model/labels/spec-labels.js";
 import { EXCLUSIVE_LABEL } from "../../../../src/model/labels/task-label.js";
 import { endedFromOutside } from "../../../../src/model/status/task-facts.js";
 import { slowTest } from "../../../slow-test.js";
@@ -261,6 +261,28 @@ slowTest("an older engine at the same socket is asked in its own version", async
   await controller.shutdown().catch(() => controller.shutdown());
   t.is((await ended).code, 0);
   await controller.remove();
+});
+
+slowTest("a umask is sent in a version of the API that has it, and an older engine creates no container", async (t) => {
+  const proxy = await EngineProxy.start(join(bed.folder, "umask.sock"), bed.engine.socket);
+  t.teardown(() => proxy.stop());
+  const prepare = async (version: string, umask: string) => {
+    proxy.version = version;
+    const executor = bed.agent(t.log, { socketPath: proxy.socket });
+    const controller = executor.controller(bed.task({ labels: { [UMASK_LABEL]: umask } }));
+    await controller.prepare(never, () => {}).finally(() => controller.remove());
+  };
+  const sent = () =>
+    proxy.creations.flatMap(({ url, body }) =>
+      body.includes(UMASK_LABEL) ? [[url.split("/")[1], JSON.parse(body).HostConfig.Umask]] : [],
+    );
+  await t.throwsAsync(prepare("1.55", "027"), { message: /too old for a umask.*upgrade the Docker Engine/ });
+  await prepare("1.57", "027");
+  await prepare("1.56", "0000");
+  t.deepEqual(sent(), [
+    ["v1.56", 0o027],
+    ["v1.56", 0],
+  ]);
 });
 
 function task() {
