@@ -1,6 +1,6 @@
 /**
- * Registers the OCI runtime `tswarm` in the configuration of the host's Docker Engine. The engine reloads its runtimes on SIGHUP, so it
- * needs no restart and its containers keep running.
+ * Edits the configuration of the host's Docker Engine: registers the OCI runtime `tswarm`, or lets the engine pull the cluster's images. The
+ * engine reloads both settings on SIGHUP, so it needs no restart and its containers keep running.
  */
 
 import { chownSync, existsSync, lstatSync, mkdirSync, readFileSync, realpathSync, rmSync, statSync } from "node:fs";
@@ -18,18 +18,16 @@ import {
   DEFAULT_ENGINE_CONFIG,
   DEFAULT_ENGINE_SOCKET,
   type EngineProcess,
-  engineProcess,
+  findEngine,
   installedEngines,
-  runningEngine,
 } from "../host/installed-engines.js";
 import { readIfExists, unlessMissing } from "../host/missing-file.js";
+import { INSECURE_KEY, LIST_IS_FLAG, LOOPBACK_PREFIX } from "../model/images/insecure-registries.js";
 import { OCI_RUNTIME } from "../model/nodes/oci-runtime.js";
 import { SNAP_DATA, unsupportedEngine, unsupportedText } from "../model/nodes/unsupported-engines.js";
 import { isMapping } from "../model/text/decode.js";
 import { replaceFileSync } from "../security/at-rest/replace-file.js";
-import { indentOf, withMember } from "./json-text.js";
-
-const DEFAULT_ENGINE_PID_FILE = "/var/run/docker.pid";
+import { indentOf, withItem, withMember } from "./json-text.js";
 
 export { DEFAULT_ENGINE_CONFIG, DEFAULT_ENGINE_SOCKET };
 
@@ -46,17 +44,18 @@ export interface EngineSetup {
   readonly isRemoval: boolean;
   /** Whether a host without any engine is left as it is. */
   readonly onlyIfInstalled?: boolean;
+  /** Whether to add the loopback interface to the insecure registries, and leave the runtime as it is. */
+  readonly allowsLoopback?: boolean;
 }
 
 /**
- * Adds the runtime to the engine's configuration, or removes it.
+ * Changes the engine's configuration; by default it adds the runtime.
  * @returns one line that says what was done
  * @throws Error with a message of one line, also for an engine that the runtime cannot help
  */
 export async function setUpEngine(stateDir: string, setup: EngineSetup): Promise<string> {
   const { pidFile, isRemoval } = setup;
-  const named = engineProcess(Number(readIfExists(pidFile ?? DEFAULT_ENGINE_PID_FILE)));
-  const engine = named ?? (pidFile === undefined ? runningEngine() : undefined);
+  const engine = findEngine(pidFile);
   const configFile = setup.configFile ?? engine?.configFile ?? DEFAULT_ENGINE_CONFIG;
   if (isRemoval) return reloadAfter(editConfig(stateDir, configFile, true, engine), engine);
 
@@ -74,6 +73,7 @@ export async function setUpEngine(stateDir: string, setup: EngineSetup): Promise
       `Docker Engine reads ${engine.configFile}, not ${configFile}; leave out --config-file, or name another engine with --pid-file`,
     );
   }
+  if (setup.allowsLoopback) return allowLoopback(engine);
   if (engine?.hasRuntimeFlag) {
     throw new Error(
       `Docker Engine has the flag --add-runtime, and would not start with a runtime in ${configFile} too; move the runtimes from the flag to that file, and restart Docker Engine`,
@@ -85,6 +85,42 @@ export async function setUpEngine(stateDir: string, setup: EngineSetup): Promise
   if (engine && info) return `${edit.text}; ${await loadRuntime(engine, runtimePath(stateDir))}`;
   const text = reloadAfter(edit, engine);
   return other && !engine ? `${text}; at present ${unsupportedText(other)}` : text;
+}
+
+function allowLoopback(engine: EngineProcess | undefined): string {
+  const byHand = `add ${LOOPBACK_PREFIX} to "${INSECURE_KEY}"`;
+  if (!engine) {
+    throw new Error(`no running dockerd was found, so its flags are unknown; ${byHand}, and reload Docker Engine`);
+  }
+  const { configFile } = engine;
+  if (engine.hasRegistryFlag) throw new Error(LIST_IS_FLAG);
+  const after = withLoopback(readIfExists(configFile) ?? "", configFile);
+  try {
+    if (after !== undefined) writeConfig(configFile, after);
+  } catch (error) {
+    throw new Error(`cannot write ${configFile}: ${(error as Error).message}; ${byHand}, and reload Docker Engine`);
+  }
+  const text =
+    after === undefined
+      ? `${configFile} already allows ${LOOPBACK_PREFIX}`
+      : `${configFile}: added ${LOOPBACK_PREFIX} to "${INSECURE_KEY}"`;
+  // The engine may not have read the file since it was written.
+  return reloadAfter({ text, isChange: true }, engine);
+}
+
+/**
+ * Edits the text of `daemon.json` so that a reload makes the engine accept the loopback interface as an insecure registry. A file without the
+ * list gets one, because a reload keeps the list that the engine had before.
+ * @returns the new text; undefined when nothing has to change
+ * @throws Error for a file that the engine could not read
+ */
+export function withLoopback(text: string, file: string): string | undefined {
+  const list = parse(text, file)[INSECURE_KEY];
+  if (list === undefined) return `${withMember(withoutMark(text).trim() || "{}", INSECURE_KEY, [LOOPBACK_PREFIX])}\n`;
+  // This stands for the engine's default.
+  if (list === null) return undefined;
+  if (!Array.isArray(list)) throw new Error(`"${INSECURE_KEY}" in ${file} is not a list; fix the file and try again`);
+  return list.includes(LOOPBACK_PREFIX) ? undefined : withItem(text, INSECURE_KEY, LOOPBACK_PREFIX);
 }
 
 function isSameFile(one: string, other: string): boolean {
@@ -184,6 +220,7 @@ export function withRuntime(text: string, file: string, path: string | undefined
 
 interface EngineConfig {
   readonly runtimes?: Readonly<Record<string, { readonly path?: string }>> | null;
+  readonly [INSECURE_KEY]?: unknown;
 }
 
 /** Editors on other systems may start a file with a byte-order mark, which the engine itself rejects. */
@@ -213,6 +250,8 @@ function parse(text: string, file: string): EngineConfig {
 function writeConfig(file: string, text: string): void {
   mkdirSync(dirname(file), { recursive: true, mode: 0o755 });
   const before = statSync(file, { throwIfNoEntry: false });
-  replaceFileSync(before ? realpathSync(file) : file, text, { mode: before ? before.mode & 0o777 : 0o644 });
+  const path = before ? realpathSync(file) : file;
+  // The usual name, daemon.json.new, may be a draft of the operator's.
+  replaceFileSync(path, text, { mode: before ? before.mode & 0o777 : 0o644, temporary: `${path}.tswarm-new` });
   if (before) chownSync(file, before.uid, before.gid);
 }

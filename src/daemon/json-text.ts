@@ -21,7 +21,15 @@ export function withMember(text: string, key: string, value: unknown, parent?: s
   return head + comma + member.replaceAll("\n", newline + indent) + newline + text.slice(end);
 }
 
-/** Finds the closing brace of the object at a key of the top level. Of duplicate keys the last one counts. */
+/** Appends a text to the list at a key of the top level, on a line of its own if the last item has one. @param text a valid JSON object */
+export function withItem(text: string, key: string, item: string): string {
+  const head = text.slice(0, endOf(text, key)).trimEnd();
+  const lineStart = /(\r?\n[ \t]*)"(?:[^"\\]|\\.)*"$/.exec(head)?.[1];
+  const separator = head.endsWith("[") ? "" : `,${lineStart ?? " "}`;
+  return head + separator + JSON.stringify(item) + text.slice(head.length);
+}
+
+/** Finds the closing bracket of the object or list at a key of the top level. Of duplicate keys the last one counts. */
 function endOf(text: string, parent: string): number {
   let end = -1;
   let depth = 0;

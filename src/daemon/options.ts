@@ -354,6 +354,12 @@ export function daemonProgram(accept: (command: DaemonCommand) => void): Command
     .option("--pid-file <file>", "Docker Engine PID file, to choose one of several engines")
     .option("--if-installed", "Do nothing if Docker Engine is not installed")
     .option("--remove", "Unregister the runtime")
+    .addOption(
+      new Option(
+        "--allow-loopback",
+        "Only add 127.0.0.0/8 to insecure-registries, which the cluster's images need if that list is set",
+      ).conflicts(["remove", "ifInstalled"]),
+    )
     .action((flags: Flags, self: Command) => {
       accept({
         kind: "engine-setup",
@@ -363,6 +369,7 @@ export function daemonProgram(accept: (command: DaemonCommand) => void): Command
           pidFile: flags.pidFile === undefined ? undefined : resolve(String(flags.pidFile)),
           onlyIfInstalled: flags.ifInstalled === true,
           isRemoval: flags.remove === true,
+          allowsLoopback: flags.allowLoopback === true,
         },
       });
     });

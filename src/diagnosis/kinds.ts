@@ -63,6 +63,7 @@ export const KINDS = table({
   "node-manager": { group: "reachability", state: "manager", ofManyNodes: "have unreachable managers" },
   "node-path": { group: "reachability", state: "path", area: "networks", ofManyNodes: "have blocked tunnels" },
   "node-engine": { isOutage: true, ofManyNodes: "run no containers" },
+  "node-images": { ofManyNodes: "cannot pull the cluster's images" },
   "node-family": { ofManyNodes: "have tunnels of another address family" },
   "node-balancer": { ofManyNodes: "do not use the cluster's load balancer" },
   "node-subnet": { ofManyNodes: "have routes into a subnet of the cluster" },

@@ -2,6 +2,7 @@
 import { existsSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { attempt } from "../async/attempt.js";
+import { readIfExists } from "./missing-file.js";
 
 export const DEFAULT_ENGINE_CONFIG = "/etc/docker/daemon.json";
 export const DEFAULT_ENGINE_SOCKET = "/var/run/docker.sock";
@@ -20,8 +21,11 @@ export interface EngineProcess {
   readonly needsConfigFile: boolean;
   /** Whether its command line adds runtimes, in which case it does not start if that file has any. */
   readonly hasRuntimeFlag: boolean;
+  /** Whether its command line lists insecure registries, in which case it does not start if that file does too. */
+  readonly hasRegistryFlag: boolean;
 }
 
+const DEFAULT_PID_FILE = "/var/run/docker.pid";
 const PROGRAM_FOLDERS = ["/usr/bin", "/usr/sbin", "/usr/local/bin", "/usr/local/sbin"];
 const USERS_FOLDER = "/run/user";
 const OTHER_ENGINES = [
@@ -36,6 +40,12 @@ export function installedEngines(): InstalledEngines {
   const users = attempt(() => readdirSync(USERS_FOLDER)) ?? [];
   if (users.some((uid) => existsSync(join(USERS_FOLDER, uid, "docker.sock")))) return { hasDockerd, other: "rootless" };
   return { hasDockerd, other: hasDockerd ? undefined : OTHER_ENGINES.find(([, path]) => existsSync(path))?.[0] };
+}
+
+/** Finds the dockerd of a PID file; by default the host's own. */
+export function findEngine(pidFile: string | undefined): EngineProcess | undefined {
+  const named = engineProcess(Number(readIfExists(pidFile ?? DEFAULT_PID_FILE)));
+  return named ?? (pidFile === undefined ? runningEngine() : undefined);
 }
 
 /** Finds the host's dockerd. Those in containers and rootless ones have other namespaces. @returns undefined also for a user other than root */
@@ -59,5 +69,11 @@ export function engineProcess(pid: number): EngineProcess | undefined {
   const file = [...line.matchAll(/\0--config-file[=\0]([^\0]+)/g)].at(-1)?.[1];
   const folder = attempt(() => readlinkSync(`/proc/${pid}/cwd`)) ?? "/";
   const configFile = resolve(folder, file ?? DEFAULT_ENGINE_CONFIG);
-  return { pid, configFile, needsConfigFile: file !== undefined, hasRuntimeFlag: /\0--add-runtime[=\0]/.test(line) };
+  return {
+    pid,
+    configFile,
+    needsConfigFile: file !== undefined,
+    hasRuntimeFlag: /\0--add-runtime[=\0]/.test(line),
+    hasRegistryFlag: /\0--insecure-registry[=\0]/.test(line),
+  };
 }

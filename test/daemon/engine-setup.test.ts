@@ -11,10 +11,10 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
-import test from "ava";
-import { installRuntime } from "../../src/agent/engine/oci-runtime.js";
-import { setupFlags } from "../../src/daemon/agent/runtime-registration.js";
-import { DEFAULT_ENGINE_SOCKET, setUpEngine, withRuntime } from "../../src/daemon/engine-setup.js";
+import test, { type ExecutionContext } from "ava";
+import { installRuntime, recordChosenEngine } from "../../src/agent/engine/oci-runtime.js";
+import { loopbackRemedy, setupFlags } from "../../src/daemon/agent/runtime-registration.js";
+import { DEFAULT_ENGINE_SOCKET, setUpEngine, withLoopback, withRuntime } from "../../src/daemon/engine-setup.js";
 import { temporaryDirectory } from "../temporary-directory.js";
 
 const PATH = "/var/lib/swarmd/runtime/tswarm";
@@ -82,17 +82,82 @@ test("the agent repeats only a set-up that was made, for the engine that it was 
   t.deepEqual([flags(DEFAULT_ENGINE_SOCKET), flags("/other.sock")], [undefined, undefined]);
 });
 
-test("an engine with --add-runtime gets no runtime in its file, with which it would not start", async (t) => {
+/** Starts a process that passes for a dockerd with these flags. */
+async function withEngine(t: ExecutionContext, ...flags: readonly string[]) {
   const folder = temporaryDirectory(t);
   const setup = { configFile: join(folder, "daemon.json"), pidFile: join(folder, "docker.pid"), isRemoval: false };
   symlinkSync("/bin/sh", join(folder, "dockerd"));
-  const flags = ["--add-runtime=x=/x", "--config-file", setup.configFile];
-  const engine = spawn(join(folder, "dockerd"), ["-c", "echo; read line", ...flags]);
+  const engine = spawn(join(folder, "dockerd"), ["-c", "echo; read line", ...flags, "--config-file", setup.configFile]);
   t.teardown(() => void engine.kill());
   await once(engine.stdout, "data");
   writeFileSync(setup.pidFile, `${engine.pid}`);
+  return { folder, setup, engine };
+}
+
+test("an engine with --add-runtime gets no runtime in its file, with which it would not start", async (t) => {
+  const { folder, setup } = await withEngine(t, "--add-runtime=x=/x");
   await t.throwsAsync(setUpEngine(folder, setup), { message: /has the flag --add-runtime.*move the runtimes/ });
   t.false(existsSync(setup.configFile));
+});
+
+for (const flags of [["--insecure-registry=lan:5000"], ["--insecure-registry", "lan:5000"]]) {
+  test(`an engine with ${flags.join(" ")} gets no list in its file, and the advice names the flag`, async (t) => {
+    const { folder, setup } = await withEngine(t, ...flags);
+    const advice = /add the flag "--insecure-registry 127\.0\.0\.0\/8"/;
+    await t.throwsAsync(setUpEngine(folder, { ...setup, allowsLoopback: true }), { message: advice });
+    t.false(existsSync(setup.configFile));
+    installRuntime(folder);
+    recordChosenEngine(folder, setup);
+    for (const env of [{}, { TSWARM_ENGINE_SETUP: "no" }]) {
+      const remedy = loopbackRemedy(folder, "/other.sock", folder, env);
+      t.regex("obstacle" in remedy ? remedy.obstacle : "", advice);
+    }
+  });
+}
+
+test("the list is extended only for a running engine, which then reloads, and a draft beside the file stays", async (t) => {
+  const { folder, setup, engine } = await withEngine(t);
+  const allow = () => setUpEngine(folder, { ...setup, allowsLoopback: true });
+  const texts = () => [setup.configFile, `${setup.configFile}.new`].map((file) => readFileSync(file, "utf8"));
+  writeFileSync(setup.configFile, '{"insecure-registries": []}');
+  writeFileSync(`${setup.configFile}.new`, "draft");
+  const ended = once(engine, "exit");
+  t.regex(await allow(), /added 127\.0\.0\.0\/8 .* is reloading/);
+  t.deepEqual(await ended, [null, "SIGHUP"]);
+  t.deepEqual(texts(), ['{"insecure-registries": ["127.0.0.0/8"]}', "draft"]);
+  writeFileSync(setup.configFile, "{}");
+  await t.throwsAsync(allow(), { message: /no running dockerd was found/ });
+  t.deepEqual(texts(), ["{}", "draft"]);
+});
+
+const KEY = '"insecure-registries"';
+const LOOPBACK = '"127.0.0.0/8"';
+const extended: Readonly<Record<string, readonly [before: string, after: string | undefined]>> = {
+  "an empty list": [`{${KEY}: [ ]}`, `{${KEY}: [${LOOPBACK} ]}`],
+  "a list on one line, beside a large number": [
+    `{\n  ${KEY}: ["a:1"],\n  "Hard": 9223372036854775807\n}`,
+    `{\n  ${KEY}: ["a:1", ${LOOPBACK}],\n  "Hard": 9223372036854775807\n}`,
+  ],
+  "a list of lines, with a byte-order mark and CRLF": [
+    `\uFEFF{\r\n\t${KEY}: [\r\n\t\t"a:1"\r\n\t]\r\n}\r\n`,
+    `\uFEFF{\r\n\t${KEY}: [\r\n\t\t"a:1",\r\n\t\t${LOOPBACK}\r\n\t]\r\n}\r\n`,
+  ],
+  "brackets in an item, and what only looks like the list": [
+    `{${KEY}: ["[::1]:5000"], "a": ${KEY}, "dns": [], "b": {${KEY}: []}}`,
+    `{${KEY}: ["[::1]:5000", ${LOOPBACK}], "a": ${KEY}, "dns": [], "b": {${KEY}: []}}`,
+  ],
+  "the key twice": [`{${KEY}: ["a"], ${KEY}: ["b"]}`, `{${KEY}: ["a"], ${KEY}: ["b", ${LOOPBACK}]}`],
+  "a list that was deleted while the engine ran": ["{}", `{\n  ${KEY}: [\n    ${LOOPBACK}\n  ]\n}\n`],
+  "the prefix already": [`{${KEY}: [${LOOPBACK}]}`, undefined],
+  "null, which is the default": [`{${KEY}: null}`, undefined],
+};
+for (const [title, [before, after]] of Object.entries(extended)) {
+  test(`the loopback interface is allowed in a configuration with ${title}`, (t) =>
+    t.is(withLoopback(before, "f"), after));
+}
+
+test("insecure registries that are no list are left alone", (t) => {
+  t.throws(() => withLoopback(`{${KEY}: "a"}`, "f"), { message: /is not a list; fix the file/ });
 });
 
 for (const text of ["{", "[]", "null", '{"a": 1,}', '{"runtimes": []}']) {

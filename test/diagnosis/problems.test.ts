@@ -1,6 +1,7 @@
 /** Tests which problems a snapshot has. */
 
 import test from "ava";
+import { Service } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { TaskState as State } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { findProblems } from "../../src/diagnosis/find-problems.js";
@@ -56,6 +57,19 @@ test("a stopped engine is the problem of a service whose container it should sto
   });
   const problems = problemsOf(findProblems(snapshotOf(objects), NOW_MS), WEB.id);
   t.true(problems.some(({ kind }) => kind === "node-engine"));
+});
+
+test("an engine that refuses the cluster's images is a problem once a service has such an image", (t) => {
+  const nodes = [node("h1", {}, { "tswarm.engine.image-problem": "its insecure-registries are in the way" })];
+  const causes = (image: string) => {
+    const services = [
+      Service.fromPartial({ id: "s", spec: { task: { runtime: { $case: "container", value: { image } } } } }),
+    ];
+    const problems = findProblems(snapshotOf({ nodes, services }), NOW_MS);
+    return problems.flatMap(({ kind, cause }) => (kind === "node-images" ? [cause] : []));
+  };
+  t.deepEqual(causes("nginx"), []);
+  t.deepEqual(causes(`tswarm.internal/app:1@sha256:${"a".repeat(64)}`), ["its insecure-registries are in the way"]);
 });
 
 test("a volume behind a stopped engine is neither to be moved nor released", (t) => {

@@ -22,6 +22,8 @@ export interface EngineInfo extends EngineIdentity {
   /** Pairs of a name and a value that describe the image store. */
   readonly DriverStatus?: readonly (readonly string[])[] | null;
   readonly Containerd?: { readonly Address?: string } | null;
+  /** The prefixes are those from which the engine pulls without TLS, its own defaults included. */
+  readonly RegistryConfig?: { readonly InsecureRegistryCIDRs?: readonly string[] | null } | null;
   readonly Plugins?: Readonly<Partial<Record<"Volume" | "Log" | "Network", readonly string[] | null>>>;
   /** The sorted names of the networks that were created with `--config-only`, which the agent adds. */
   readonly NetworkConfigs?: readonly string[];

@@ -5,7 +5,7 @@
 import { CLUSTER_DOMAIN } from "../../model/images/cluster-images.js";
 import { familiarText, type ImageReference, parseImage } from "../../model/images/image-reference.js";
 
-/** The registries of pulls listen here. Docker 20.10 accepts plain HTTP from this address without configuration, but not from ::1. */
+/** The registries of pulls listen here. By default an engine accepts plain HTTP from this address; Docker 20.10 does not from ::1. */
 export const LOOPBACK = "127.0.0.1";
 /** The only repository of those registries. */
 export const LOOPBACK_REPOSITORY = CLUSTER_DOMAIN;

@@ -10,15 +10,19 @@ const SYSTEM_ROOT = "/var/lib/containerd";
 
 /**
  * Returns a folder on the file system that holds the images. The containerd image store keeps them in containerd's folder, which is inside the engine's
- * only when the engine has started containerd itself.
+ * only when the engine has started containerd itself or has it embedded. If containerd's folder is not found, the engine's stands for it.
  */
-export function imageFolder(info: EngineInfo, systemConfig: string = SYSTEM_CONFIG): string {
+export function imageFolder(
+  info: EngineInfo,
+  systemConfig: string = SYSTEM_CONFIG,
+  systemRoot: string = SYSTEM_ROOT,
+): string {
   const { DockerRootDir: root = "/var/lib/docker", DriverStatus: status, Containerd: containerd } = info;
   if (!status?.some(([key, value]) => key === "driver-type" && value?.startsWith("io.containerd."))) return root;
   const own = join(root, "containerd", "daemon");
-  // An engine writes the configuration of its own containerd beside the socket. Before Docker 27 it does not tell where that is.
-  const isOwn = existsSync(containerd?.Address ? join(dirname(containerd.Address), "containerd.toml") : own);
-  return isOwn ? own : (configuredRoot(systemConfig) ?? SYSTEM_ROOT);
+  // An engine's own containerd has its state in this folder beside the socket. Before Docker 27 the engine does not tell where that is.
+  const isOwn = !containerd?.Address || existsSync(join(dirname(containerd.Address), "daemon"));
+  return [...(isOwn ? [own] : []), configuredRoot(systemConfig) ?? systemRoot].find(existsSync) ?? root;
 }
 
 /** Reads the key `root` of containerd's configuration, which comes before the first table. */

@@ -21,6 +21,7 @@ import type { CredentialHelpers } from "./credential-helpers.js";
 import { EngineImages } from "./engine-images.js";
 import { engineName } from "./engine-names.js";
 import { withLogin } from "./logins.js";
+import type { LoopbackAccess } from "./loopback-access.js";
 import { PINNED_IMAGES, PinnedImages } from "./pinned-images.js";
 import { pullFailure, pullReason } from "./pull-failure.js";
 import { PullProgress } from "./pull-progress.js";
@@ -51,6 +52,11 @@ interface PullSource {
   readonly failed?: AbortSignal;
 }
 
+interface ClusterSource {
+  readonly images: Pick<ClusterImages, "openRegistry">;
+  readonly access: LoopbackAccess;
+}
+
 interface Pull {
   readonly done: Promise<void>;
   readonly over: AbortController;
@@ -72,7 +78,7 @@ export class ImageStore {
   readonly #stalledMs: number;
   readonly #watch: PullWatch;
   readonly #pinned: PinnedImages;
-  readonly #cluster: Pick<ClusterImages, "openRegistry"> | undefined;
+  readonly #cluster: ClusterSource | undefined;
   readonly #helpers: CredentialHelpers | undefined;
   readonly #slots = new Semaphore(MAX_CONCURRENT_PULLS);
   readonly #pulls = new Map<string, Pull>();
@@ -90,7 +96,7 @@ export class ImageStore {
     stalledMs = 60_000,
     stateDir?: string,
     after?: Clock["after"],
-    cluster?: Pick<ClusterImages, "openRegistry">,
+    cluster?: ClusterSource,
     helpers?: CredentialHelpers,
   ) {
     this.#helpers = helpers;
@@ -230,7 +236,10 @@ export class ImageStore {
       );
     if (!this.#cluster) throw failure("this node has no connection to a cluster");
     report(`pulling ${image}`);
-    const registry = await this.#cluster.openRegistry(digest, over.signal).catch((error: Error) => {
+    const refusal = await this.#cluster.access.obtain();
+    over.signal.throwIfAborted();
+    if (refusal) throw failure(refusal);
+    const registry = await this.#cluster.images.openRegistry(digest, over.signal).catch((error: Error) => {
       over.signal.throwIfAborted();
       throw failure(error.message, error);
     });

@@ -1,4 +1,5 @@
 /** Explains why an image cannot be pulled, in one line that names the image and says what to do. This module is pure. */
+import { INSECURE_KEY, LOOPBACK_PREFIX } from "../../model/images/insecure-registries.js";
 import { LOGIN_REFUSAL, RATE_LIMIT } from "../../model/images/registry-logins.js";
 import type { Reason } from "../../model/status/failure-reasons.js";
 import { PHRASE } from "../../model/status/sentences.js";
@@ -29,7 +30,8 @@ const CAUSES: readonly (readonly [pattern: RegExp, explain: (cause: string) => s
   ],
   [
     /server gave HTTP response to HTTPS client/,
-    () => `its registry does not use TLS; add the registry to "insecure-registries" in the node's daemon.json`,
+    () =>
+      `its registry does not use TLS; add the registry and ${LOOPBACK_PREFIX} to "${INSECURE_KEY}" in the node's daemon.json, and run "systemctl reload docker" there`,
   ],
   [
     /x509: .*/,

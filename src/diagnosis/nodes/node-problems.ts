@@ -7,9 +7,11 @@ import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs } from "../../api/time.js";
+import { clusterImagesOf } from "../../model/images/cluster-images.js";
 import {
   dataPathAddress,
   ENGINE_LABEL,
+  IMAGE_PROBLEM_LABEL,
   isDockerNode,
   LOAD_BALANCER_PROBLEM_LABEL,
   TUNNEL_ADDRESS_LABEL,
@@ -128,6 +130,9 @@ export function nodeDiagnosis(snapshot: ClusterSnapshot, nowMs: number): (node: 
       const summary = engineProblemKind(node) === "hangs" ? "its Docker Engine hangs" : "the node runs no containers";
       add("engine", summary, engine, onHost(node, "tsctl doctor"), { affected: stoppingServices(snapshot, node) });
     }
+    const refusal = nodeLabel(node, IMAGE_PROBLEM_LABEL);
+    if (refusal && !isDrained && [...snapshot.services.values()].some(({ spec }) => clusterImagesOf(spec).length > 0))
+      add("images", "the node cannot pull the cluster's images", refusal, onHost(node, "docker info"));
     // A node may notice that the disk of its state is full before it names any disk.
     const disk = faultyDisksOf(node.description).length === 0 && diskProblem(node);
     if (disk)

@@ -28,6 +28,8 @@ export const ENGINE_LABEL = "tswarm.engine";
 export const ENGINE_PROBLEM_LABEL = "tswarm.engine.problem";
 /** Its value until the node's first test container has run. */
 export const ENGINE_UNPROVEN = "the Docker Engine has not run a test container yet";
+/** Why the node's engine cannot pull the cluster's images, with what to do about it; absent where it can, or the node can see to that. */
+export const IMAGE_PROBLEM_LABEL = "tswarm.engine.image-problem";
 /** The registries and paths for which the node has a credential helper, separated by commas; absent for none. */
 export const CREDENTIAL_HELPERS_LABEL = "tswarm.credential-helpers";
 /** The paths below /dev that the host has, "fuse,net/tun,ttyUSB0"; absent unless containers may use its devices. */

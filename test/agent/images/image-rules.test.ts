@@ -2,10 +2,11 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
-import type { LogConfig } from "../../../src/agent/engine/engine-types.js";
+import type { EngineInfo, LogConfig } from "../../../src/agent/engine/engine-types.js";
 import type { EngineImage } from "../../../src/agent/images/engine-images.js";
 import { imageFolder } from "../../../src/agent/images/image-disk.js";
 import { assessImages, type ImageFacts, removableImages } from "../../../src/agent/images/image-states.js";
+import { acceptsLoopback } from "../../../src/agent/images/loopback-access.js";
 import { PulledImages } from "../../../src/agent/images/pulled-images.js";
 import { missingLimit } from "../../../src/agent/runtime/docker/log-limit.js";
 import { Service } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
@@ -101,17 +102,28 @@ test("the containerd image store is measured in containerd's folder", (t) => {
   const classic = { ServerVersion: "", DockerRootDir: root, DriverStatus: [["Backing Filesystem", "extfs"]] };
   const store = { ...classic, DriverStatus: [["driver-type", "io.containerd.snapshotter.v1"]] };
   const withAddress = { ...store, Containerd: { Address: join(root, "containerd.sock") } };
-  t.is(imageFolder(classic, config), root);
-  t.is(imageFolder(store, config), "/var/lib/containerd");
+  const [usual, moved] = [join(root, "usual"), join(root, "moved")];
+  const folderOf = (info: EngineInfo) => imageFolder(info, config, usual);
+  t.is(folderOf(store), root, "containerd's folder is not found");
+  for (const folder of [usual, moved]) mkdirSync(folder);
+  t.is(folderOf(classic), root);
+  t.is(folderOf(store), usual);
   writeFileSync(config, '#root = "/old"\n[plugins]\nroot = "/plugin"\n');
-  t.is(imageFolder(store, config), "/var/lib/containerd");
-  writeFileSync(config, "version = 2\nroot = '/srv/containerd' # moved\n");
-  t.is(imageFolder(store, config), "/srv/containerd");
+  t.is(folderOf(store), usual);
+  writeFileSync(config, `version = 2\nroot = '${moved}' # moved\n`);
+  t.is(folderOf(store), moved);
   mkdirSync(own, { recursive: true });
-  t.is(imageFolder(store, config), own);
-  t.is(imageFolder(withAddress, config), "/srv/containerd", "the engine's own folder is left over");
-  writeFileSync(join(root, "containerd.toml"), "");
-  t.is(imageFolder(withAddress, config), own);
+  t.is(folderOf(store), own);
+  t.is(folderOf(withAddress), moved, "the engine's own folder is left over");
+  mkdirSync(join(root, "daemon"));
+  t.is(folderOf(withAddress), own, "an embedded containerd has its state beside the socket, but no configuration");
+});
+
+test("an engine accepts the agent's registries if one of its insecure prefixes has their address", (t) => {
+  const accepts = (InsecureRegistryCIDRs: readonly string[] | null) =>
+    acceptsLoopback({ ServerVersion: "", RegistryConfig: { InsecureRegistryCIDRs } });
+  t.deepEqual([["::1/128", "127.0.0.0/8"], ["127.0.0.1/32"], ["0.0.0.0/0"]].map(accepts), [true, true, true]);
+  t.deepEqual([null, [], ["10.0.0.0/8", "::/0"], ["127.0.1.0/24"]].map(accepts), [false, false, false, false]);
 });
 
 test("a container gets a log limit unless the service or the engine sets one", (t) => {

@@ -36,7 +36,7 @@ const PULLS: readonly (readonly [said: string, told: RegExp])[] = [
   ],
   [
     'Get "https://10.0.0.5:5000/v2/": http: server gave HTTP response to HTTPS client',
-    /does not use TLS; .*"insecure-registries"/,
+    /does not use TLS; add the registry and 127\.0\.0\.0\/8 to "insecure-registries"/,
   ],
   [
     "write /var/lib/docker/tmp/GetImageBlob1: no space left on device",

@@ -11,6 +11,7 @@ import {
   ENGINE_LABEL,
   ENGINE_PROBLEM_LABEL,
   ENGINE_UNPROVEN,
+  IMAGE_PROBLEM_LABEL,
   NODE_DEVICES_LABEL,
 } from "../../../model/labels/node-labels.js";
 import {
@@ -39,6 +40,7 @@ import type { ClusterImages } from "../../images/cluster-images.js";
 import { type CredentialHelper, CredentialHelpers } from "../../images/credential-helpers.js";
 import { EngineImages } from "../../images/engine-images.js";
 import { ImageStore } from "../../images/image-store.js";
+import { LoopbackAccess, type LoopbackRemedy } from "../../images/loopback-access.js";
 import { type ImageCleanUp, NodeImages } from "../../images/node-images.js";
 import type { NodeVolumes } from "../../volumes/node-volumes.js";
 import { type Executor, NO_PAYLOADS, type Payloads, type RuntimeDescription } from "../contract.js";
@@ -91,6 +93,8 @@ export interface DockerExecutorOptions {
   readonly needsProof?: boolean;
   /** Without it, a runtime that the engine has lost is only reported. */
   readonly registration?: RuntimeRepairOptions["registration"];
+  /** Without it, an engine that refuses the cluster's images is only reported. */
+  readonly loopbackRemedy?: () => LoopbackRemedy;
   readonly log: Log;
 }
 
@@ -114,6 +118,7 @@ export class DockerExecutor implements Executor {
   readonly #proof: EngineProof;
   readonly #fitness: EngineFitness | undefined;
   readonly #repair: RuntimeRepair;
+  readonly #access: LoopbackAccess;
   readonly #listeners = new Set<() => void>();
   readonly #taskListeners = new Set<(taskIds: readonly string[]) => void>();
   /** Tasks that had containers when they were last listed. */
@@ -143,6 +148,13 @@ export class DockerExecutor implements Executor {
       onChange: () => this.#changed(),
       log,
     });
+    this.#access = new LoopbackAccess({
+      client: this.#client,
+      remedy: options.loopbackRemedy,
+      clock,
+      onChange: () => this.#changed(),
+      log,
+    });
     this.#watch = new EngineWatch({
       client: this.#client,
       label: `${NODE_LABEL}=${nodeId}`,
@@ -154,6 +166,7 @@ export class DockerExecutor implements Executor {
         followDefaultRuntime(stateDir, defaultRuntime(info));
         this.#declared.observe(info);
         this.#repair.observe(info);
+        this.#access.observe(info);
         this.#fitness?.observe(info, this.#watch.backMs);
       },
       onContainers: (containers) => {
@@ -168,7 +181,8 @@ export class DockerExecutor implements Executor {
     });
     const helpers = new CredentialHelpers(options.credentialHelpers ?? [], join(runDir, "credential-helpers"));
     const { pullTimeoutMs, clusterImages } = options;
-    const store = new ImageStore(this.#client, log, pullTimeoutMs, stateDir, undefined, clusterImages, helpers);
+    const cluster = clusterImages && { images: clusterImages, access: this.#access };
+    const store = new ImageStore(this.#client, log, pullTimeoutMs, stateDir, undefined, cluster, helpers);
     this.images = store;
     this.nodeImages =
       options.imageCleanUp &&
@@ -353,6 +367,7 @@ export class DockerExecutor implements Executor {
         ...labels,
         [ENGINE_LABEL]: `docker ${version}`,
         ...(problem && { [ENGINE_PROBLEM_LABEL]: problem }),
+        ...(this.#access.problem && { [IMAGE_PROBLEM_LABEL]: this.#access.problem }),
         ...(devices && { [NODE_DEVICES_LABEL]: devices }),
       },
     };

@@ -16,7 +16,7 @@ import { systemClock } from "../../../async/clock.js";
 import { runtimeName } from "../../../model/workload.js";
 import { ownAddress } from "../../addresses/host-addresses.js";
 import type { Offers, Part, PartContext } from "../part.js";
-import { runEngineSetup, setupFlags } from "../runtime-registration.js";
+import { loopbackRemedy, runEngineSetup, setupFlags } from "../runtime-registration.js";
 
 export function executorsOf({ processes, containers }: Offers): readonly Executor[] {
   return containers ? [processes, containers] : [processes];
@@ -50,6 +50,7 @@ export function containers({ options, parts }: PartContext): Part<DockerExecutor
       const flags = setupFlags(settings.stateDir, socketPath, process.env);
       return flags && (() => runEngineSetup(flags, runDir));
     },
+    loopbackRemedy: () => loopbackRemedy(settings.stateDir, socketPath, runDir, process.env),
     onRemoved: (id) => parts.attachments?.removed(id),
     onOther: () => parts.serverGuard?.onContainer(),
     imageCleanUp: {

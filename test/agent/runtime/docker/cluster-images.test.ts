@@ -1,8 +1,9 @@
 /** Tests how a real engine pulls the images of the cluster from its agent. A server of this test takes the leader's place. */
 import { createHash } from "node:crypto";
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
+import { createInterface } from "node:readline";
 import { pipeline, Readable } from "node:stream";
 import { gzipSync } from "node:zlib";
 import { Client, credentials, Server, ServerCredentials, status } from "@grpc/grpc-js";
@@ -11,10 +12,12 @@ import { listenTcp, openNamespace } from "../../../../netns/index.js";
 import { isCurrentEngine } from "../../../../scripts/fabric/engine-choice.js";
 import { imageParts, makeImage } from "../../../../scripts/fabric/image.js";
 import { until } from "../../../../scripts/fabric/poll.js";
+import { EngineClient } from "../../../../src/agent/engine/engine-client.js";
+import { recordChosenEngine } from "../../../../src/agent/engine/oci-runtime.js";
 import { BlobStore } from "../../../../src/agent/images/cluster/blob-store.js";
 import { ClusterImages, IMAGE_BLOBS } from "../../../../src/agent/images/cluster-images.js";
 import { DEFAULT_IMAGE_THRESHOLDS } from "../../../../src/agent/images/thresholds.js";
-import type { DockerExecutor } from "../../../../src/agent/runtime/docker/docker-executor.js";
+import type { DockerExecutor, DockerExecutorOptions } from "../../../../src/agent/runtime/docker/docker-executor.js";
 import { Mount_Type } from "../../../../src/api/generated/docker/swarmkit/v1/types.js";
 import {
   BlobPart,
@@ -23,12 +26,15 @@ import {
   type ImageParts,
 } from "../../../../src/api/generated/tswarm/v1/cluster_images.js";
 import { NodeImage_State as State } from "../../../../src/api/generated/tswarm/v1/images.js";
+import { loopbackRemedy } from "../../../../src/daemon/agent/runtime-registration.js";
 import { manifestDigest } from "../../../../src/model/images/cluster-images.js";
+import { IMAGE_PROBLEM_LABEL } from "../../../../src/model/labels/node-labels.js";
 import { IMAGE_VOLUME_DRIVER } from "../../../../src/model/labels/spec-labels.js";
 import { seededContent } from "../../../chance.js";
 import { skipWithout } from "../../../skip-without.js";
 import { slowTest } from "../../../slow-test.js";
 import { EngineBed, never } from "../engine-bed.js";
+import { EngineProxy } from "./engine-proxy.js";
 
 const nextContent = seededContent();
 
@@ -111,7 +117,7 @@ function stored(description: string, layers: readonly Buffer[]) {
 }
 
 /** Starts an agent. It is not on the engine's host, so the port of each of its registries is forwarded from there. */
-function agent(t: ExecutionContext): DockerExecutor {
+function agent(t: ExecutionContext, options: Partial<DockerExecutorOptions> = {}): DockerExecutor {
   let attempts = 0;
   const connectManager = () => {
     // A new agent resumes its tasks before it has a session.
@@ -131,7 +137,7 @@ function agent(t: ExecutionContext): DockerExecutor {
     return registry;
   };
   const imageCleanUp = { thresholds: DEFAULT_IMAGE_THRESHOLDS, tasks: () => [], listNamed: async () => [] };
-  return bed.agent(t.log, { clusterImages: { openRegistry }, imageCleanUp });
+  return bed.agent(t.log, { clusterImages: { openRegistry }, imageCleanUp, ...options });
 }
 
 /** Runs a task. @returns its output, the image that its container shows, and the progress that was reported */
@@ -283,6 +289,73 @@ for (const [how, end] of Object.entries<(call: ReadCall, cancel: AbortController
     await first;
     t.like(await second, { output: "shared" });
   });
+}
+
+/**
+ * Gives the engine a list of insecure registries. The proxy reports the prefixes that the engine has last loaded, and no others, as Docker
+ * does from 29.10 on.
+ */
+async function withInsecureList(t: ExecutionContext, list: readonly string[]) {
+  const { configFile, pidFile, socket } = bed.engine;
+  recordChosenEngine(bed.folder, { configFile, pidFile });
+  const proxy = await EngineProxy.start(join(bed.folder, `list-${list.length}.sock`), socket);
+  t.teardown(() => proxy.stop());
+  const events = await new EngineClient(socket).stream({ path: "/events", query: { filters: '{"type":["daemon"]}' } });
+  t.teardown(() => void events.destroy());
+  createInterface(events)
+    .on("error", () => {})
+    .on("line", (line) => {
+      const loaded = JSON.parse(JSON.parse(line).Actor.Attributes["insecure-registries"]) as readonly string[];
+      proxy.info = { RegistryConfig: { InsecureRegistryCIDRs: loaded.filter((one) => one.includes("/")) } };
+    });
+  const settings = JSON.parse(readFileSync(configFile, "utf8")) as object;
+  const text = (registries: readonly string[]) =>
+    JSON.stringify({ ...settings, "insecure-registries": "LIST" }).replace(
+      '"LIST"',
+      `[${registries.map((one) => `"${one}"`).join(", ")}]`,
+    );
+  writeFileSync(configFile, text(list));
+  bed.engine.reload();
+  await until("the engine has the list", () => proxy.info !== undefined);
+  const start = (env: NodeJS.ProcessEnv) =>
+    agent(t, {
+      socketPath: proxy.socket,
+      loopbackRemedy: () => loopbackRemedy(bed.folder, proxy.socket, join(bed.folder, "run"), env),
+    });
+  return { start, text, written: () => readFileSync(configFile, "utf8") };
+}
+
+for (const list of [[], ["registry.lan:5000", "192.0.2.0/24"]]) {
+  slowTest(
+    `the insecure registries [${list}] get the loopback interface at the first pull, if that is allowed`,
+    async (t) => {
+      const { start, text, written } = await withInsecureList(t, list);
+      const id = bed.docker("run", "--detach", "--stop-signal", "KILL", "bed:1");
+      t.teardown(() => void bed.docker("rm", "--force", id));
+      const state = () => bed.docker("inspect", "--format", "{{.State.Status}} {{.State.Pid}}", id);
+      const before = state();
+      const problemOf = (executor: DockerExecutor) => executor.describe().labels?.[IMAGE_PROBLEM_LABEL];
+      const [first, second] = [pushed("listed").image, unrelatedImage()];
+
+      const forbidden = start({ TSWARM_ENGINE_SETUP: "no" });
+      const refusal = /"insecure-registries" does not include 127\.0\.0\.0\/8.*switched off.*systemctl reload docker/;
+      await until("the node reports the setting", () => refusal.test(problemOf(forbidden) ?? ""));
+      await t.throwsAsync(pull(forbidden, first), { message: refusal });
+
+      const executor = start({});
+      await until("the engine answers", () => executor.engineInfo !== undefined);
+      t.deepEqual([problemOf(executor), written()], [undefined, text(list)]);
+      await Promise.all([pull(executor, first), pull(executor, second)]);
+      t.is(written(), text([...list, "127.0.0.0/8"]));
+      t.like(await run(executor, first), { output: "listed" });
+      t.is(state(), before);
+
+      // The proxy's answer may have changed only after the agent has asked.
+      bed.engine.reload();
+      await until("the report is withdrawn", () => problemOf(forbidden) === undefined);
+      await Promise.all([forbidden.stop(), executor.stop()]);
+    },
+  );
 }
 
 const withImageMounts = isCurrentEngine() ? slowTest : skipWithout("Docker 28: see npm run engines");
