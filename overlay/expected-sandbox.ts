@@ -13,7 +13,7 @@ import {
   MAIN_TABLE,
 } from "./expected-objects.js";
 import { parsePrefix } from "./ipv4.js";
-import { isIpv6, parsePrefix6 } from "./ipv6.js";
+import { IPV6_MTU_MIN, isIpv6, parsePrefix6 } from "./ipv6.js";
 import { IPV6_FORWARDING, IPV6_OFF_FOR_NEW_LINKS, ipv6SettingsOf } from "./ipv6-settings.js";
 import { type AddressObject, HOST, type RouteObject, type SysctlObject } from "./kernel-objects.js";
 import { macFromAddress } from "./mac-address.js";
@@ -88,8 +88,18 @@ export function expectedSandbox(sandbox: Sandbox, wanted: NodeWanted, nodeId: st
     })),
     fdb: [],
     neighbours: [],
-    sysctls: [...settingsOfSandbox(sandbox, linksOfIpv6), ...conntrackSettings(wanted.timeouts)],
+    sysctls: [
+      ...settingsOfSandbox(sandbox, linksOfIpv6).filter((setting) => existsOn(links, setting)),
+      ...conntrackSettings(wanted.timeouts),
+    ],
   };
+}
+
+/** A link whose MTU is too small for IPv6 has no IPv6 settings at all (addrconf_notify of net/ipv6/addrconf.c). */
+function existsOn(links: readonly ExpectedLink[], { path }: SysctlObject): boolean {
+  const [, family, , name] = path.split("/");
+  if (family !== "ipv6") return true;
+  return (links.find((link) => link.name === name)?.mtu ?? IPV6_MTU_MIN) >= IPV6_MTU_MIN;
 }
 
 function settingsOfSandbox(
