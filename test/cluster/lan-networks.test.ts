@@ -85,6 +85,12 @@ test.serial("a task has an address in the LAN beside its overlay, on a node with
     await cluster.until("db runs", () => running(cluster, "home_db").length === 1);
     const [first] = running(cluster, "home_hub");
     t.is(first?.node, "host2");
+    const subnetsOn = (host: string) =>
+      docker(host, "network inspect lan --format {{range.IPAM.Config}}{{.Subnet}}{{end}}");
+    t.deepEqual(
+      HOSTS.map((host) => subnetsOn(host).trim()),
+      ["", subnet],
+    );
     t.is(inside("home_hub", "wget -qO- db").trim(), "served");
     t.is(inside("home_db", "wget -qO- hub").trim(), "served");
     t.regex(inside("home_hub", "ip route"), /^default via \S+ dev eth0/m);

@@ -4,7 +4,7 @@
  */
 import type { Network } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Log } from "../../log/log.js";
-import { engineNetworkBody } from "../../model/network/lan-networks.js";
+import { engineNetworkBody, lanInstanceName } from "../../model/network/lan-networks.js";
 import { Semaphore } from "../concurrency.js";
 import type { EngineClient } from "./engine-client.js";
 import { isStatus } from "./engine-error.js";
@@ -14,7 +14,7 @@ import type { ContainerDetails, EngineNetwork } from "./engine-types.js";
 const OWN_NAME = /^tswarm-.+-[a-z0-9]{25}$/;
 
 export function engineNetworkName({ id, spec }: Network): string {
-  return `tswarm-${spec?.annotations?.name}-${id}`;
+  return lanInstanceName(spec?.annotations?.name ?? "", id);
 }
 
 /** Returns the addresses that the engine has given a container, by the ids of the cluster's networks. */

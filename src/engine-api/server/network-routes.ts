@@ -1,5 +1,6 @@
 /** Routes below `/networks`, which merge the networks of the cluster and of the node's engine. */
 import { LocalNodeState } from "../../api/generated/tswarm/v1/node.js";
+import { LAN_DRIVERS, lanInstanceName } from "../../model/network/lan-networks.js";
 import { PREDEFINED_NETWORKS } from "../../model/network/node-local-networks.js";
 import { ApiError, type Route } from "../route.js";
 import { NETWORK_STATUS_VERSION, networkToJson } from "../swarm/convert/network.js";
@@ -50,8 +51,12 @@ export function networkRoutes(backends: Backends, node: NodeNetworks): readonly 
         const isVerbose = booleanOf(call, "verbose");
         const network = await find(call, (count, by) => `${count} matches found based on ${by}: ${ambiguous(call)}`);
         if (!network) return TO_ENGINE;
-        const [members, status] = await Promise.all([node.members(network, isVerbose), statusOf(call, network)]);
-        return { status: 200, body: { ...network, ...members, ...status } };
+        const [members, status, ipam] = await Promise.all([
+          node.members(network, isVerbose),
+          statusOf(call, network),
+          lanIpamOf(call, network),
+        ]);
+        return { status: 200, body: { ...network, ...members, ...status, ...ipam } };
       },
     },
     {
@@ -104,6 +109,13 @@ export function networkRoutes(backends: Backends, node: NodeNetworks): readonly 
     const inspected = inspect.handle({ ...call, params: { id: network.Id } });
     const { Status } = (await inspected.then(jsonOf<{ readonly Status?: object }>, () => undefined)) ?? {};
     return Status ? { Status } : {};
+  }
+
+  /** Each engine chooses the subnets of a macvlan or ipvlan network, while a task of its node is on that network. */
+  async function lanIpamOf(call: ServerCall, { Id, Name, Driver = "" }: NetworkSummary): Promise<object> {
+    if (!LAN_DRIVERS.includes(Driver)) return {};
+    const own = (await ofEngine(call)).find((one) => one.Name === lanInstanceName(Name, Id));
+    return own ? { IPAM: own.IPAM } : {};
   }
 
   async function ofNode(call: ServerCall): Promise<readonly NetworkSummary[]> {

@@ -28,6 +28,11 @@ export function sameAddressesWarning(spec: NetworkSpec): string | undefined {
   return `network ${spec.annotations?.name}: every node hands out the same addresses, so tasks on different nodes may get the same IP address; keep the network's tasks on one node, or use --config-from`;
 }
 
+/** Returns the name of a node's own instance of a network in its engine. */
+export function lanInstanceName(name: string, id: string): string {
+  return `tswarm-${name}-${id}`;
+}
+
 /** Returns the body of the Engine API's `POST /networks/create` for a node's own instance of a network. */
 export function engineNetworkBody(spec: NetworkSpec, name: string): object {
   const { driverConfig, configFrom, ipam, ipv6Enabled, internal } = spec;

@@ -31,6 +31,7 @@ const BAD_NETWORKS: readonly (readonly [fields: NetworkFields, code: status, tex
     INVALID_ARGUMENT,
     /1400 is too small for IPv6, which needs 1404 on an overlay$/,
   ],
+  [{ driverConfig: { options: { dsr: "" } } }, INVALID_ARGUMENT, /option dsr .* is not supported/],
   [{ driverConfig: { options: { "com.docker.network.driver.mtu": "big" } } }, INVALID_ARGUMENT, /driver\.mtu: "big"/],
   [
     { driverConfig: { options: { "com.docker.network.driver.overlay.vxlanid_list": "x" } } },

@@ -24,6 +24,7 @@ const CASES: readonly (readonly [string, Survey, RegExp])[] = [
   ["an ordinary service", withService({ mounts: [volume("data")], task: { networks: [{ target: "shop" }] } }), /^$/],
   ["FIPS", withObjects({ cluster: Cluster.fromPartial({ fips: true }) }), /^refusal cluster: .*FIPS/],
   ["Windows", survey([], ["a leader", "w windows"]), /^refusal host w: the host runs windows/],
+  ["dsr", withObjects({ networks: [network("fast", "", { driverConfig: { options: { dsr: "" } } })] }), /^$/],
   ["another driver", withObjects({ networks: [network("lan", "weave")] }), /^refusal network lan: .*"weave"/],
   [
     "macvlan",

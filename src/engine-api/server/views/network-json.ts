@@ -10,6 +10,7 @@ export interface NetworkSummary {
   readonly Id: string;
   readonly Name: string;
   readonly Scope: string;
+  readonly Driver?: string;
   readonly IPAM: { readonly Config: readonly { readonly Subnet?: string }[] | null };
 }
 

@@ -41,7 +41,7 @@ const PREFIX_LENGTHS = { 4: [8, 30], 6: [32, 126] } as const;
 
 /**
  * Validates a network specification.
- * @param exists whether Docker has created the network already, so that a harmless label may stay
+ * @param exists whether Docker has created the network already, so that a harmless label or option may stay
  * @throws StatusError: INVALID_ARGUMENT, or UNIMPLEMENTED for what this version cannot build
  */
 export function checkNetworkSpec(spec: NetworkSpec, exists = false): void {
@@ -58,6 +58,10 @@ export function checkNetworkSpec(spec: NetworkSpec, exists = false): void {
   else if (driver !== "overlay")
     throw unimplemented(`network driver "${driver}" is not available: use overlay, macvlan or ipvlan`);
   else if (spec.configFrom) throw unimplemented("config-from needs the driver macvlan or ipvlan");
+  // Docker goes by the presence of this option, whatever its value is.
+  if (!exists && spec.driverConfig?.options.dsr !== undefined) {
+    throw invalidArgument("the driver option dsr (direct server return) is not supported; remove the option");
+  }
   if (spec.ingress && spec.attachable) throw invalidArgument("ingress network cannot be attachable");
   if (spec.ingress && spec.internal) throw invalidArgument("ingress network cannot be internal");
   const ipamDriver = spec.ipam?.driver?.name || "default";
