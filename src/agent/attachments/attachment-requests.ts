@@ -33,11 +33,13 @@ interface PendingRequest {
   check(): void;
 }
 
+/** The time limit of a request, which is Docker's. */
+const REQUEST_TIMEOUT_MS = 20_000;
 /**
- * The time limit of a request, which is a little shorter than the OCI runtime's. It exceeds a minute, because the allocator quarantines released
- * addresses for that long.
+ * How long after the agent's start its first requests may wait, which is a little shorter than the OCI runtime does. After a power failure the managers may
+ * still be booting, and an engine does not try a failed start again.
  */
-const REQUEST_TIMEOUT_MS = 80_000;
+const BOOT_TIMEOUT_MS = 80_000;
 /** How long a disconnection waits for the managers, so that the network can be removed next. The address is given back later if they do not answer. */
 const DETACH_WAIT_MS = 2000;
 
@@ -49,6 +51,8 @@ export class AttachmentRequests {
   /** The removals from the cluster that are under way, by attachment id. */
   readonly #detaching = new Map<string, Promise<void>>();
   readonly #stopped = new AbortController();
+  /** The end of {@link BOOT_TIMEOUT_MS} in monotonic milliseconds; 0 once a request has succeeded. */
+  #bootEndMs = 0;
 
   constructor(options: AttachmentRequestsOptions) {
     this.#options = options;
@@ -58,6 +62,7 @@ export class AttachmentRequests {
 
   /** Must be called once the tasks of an earlier agent are known. */
   start(): void {
+    this.#bootEndMs = this.#options.clock.steady() + BOOT_TIMEOUT_MS;
     for (const task of this.#attachments) this.executor.controller(task);
     this.tasksChanged();
   }
@@ -105,7 +110,8 @@ export class AttachmentRequests {
   async #acquire(container: AttachedContainer, network: RequestedNetwork): Promise<void> {
     const ended = new AbortController();
     let attachmentId: string | undefined;
-    let failure: unknown = new AttachmentRequestError(timeoutMessage(network));
+    const { clock } = this.#options;
+    let failure: unknown;
     const end = (reason: unknown): void => {
       if (!ended.signal.aborted) failure = reason;
       ended.abort();
@@ -122,10 +128,14 @@ export class AttachmentRequests {
       attachmentId = id;
       check();
     }, end);
-    await this.#options.clock.pause(REQUEST_TIMEOUT_MS, AbortSignal.any([ended.signal, this.#stopped.signal]));
-    ended.abort();
+    const timeoutMs = Math.max(REQUEST_TIMEOUT_MS, this.#bootEndMs - clock.steady());
+    await clock.pause(timeoutMs, AbortSignal.any([ended.signal, this.#stopped.signal]));
+    end(new AttachmentRequestError(timeoutMessage(network, attachmentId !== undefined)));
     this.#pending.delete(request);
-    if (failure === undefined) return;
+    if (failure === undefined) {
+      this.#bootEndMs = 0;
+      return;
+    }
     // An attachment that its container did not get would only hold addresses.
     void asked.then(() => (attachmentId === undefined ? undefined : this.#detach(attachmentId)));
     throw failure;
@@ -169,7 +179,9 @@ function isTerminal({ status }: Task): boolean {
   return (status?.state ?? TaskState.NEW) >= TaskState.COMPLETE;
 }
 
-function timeoutMessage({ target, addresses }: RequestedNetwork): string {
-  const about = addresses.length > 0 ? `, perhaps because ${addresses.join(" and ")} is in use` : "";
-  return `Could not attach to network ${target}: timed out waiting for an address${about}`;
+function timeoutMessage({ target }: RequestedNetwork, isAccepted: boolean): string {
+  const cause = isAccepted
+    ? "the leader has accepted the request, but has not sent this node an address"
+    : "this node cannot reach the leader of the managers";
+  return `Could not attach to network ${target}: ${cause}; run "tsctl doctor" on this node`;
 }

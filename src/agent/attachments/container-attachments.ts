@@ -175,11 +175,27 @@ export class ContainerAttachments {
     const record = records.get(id);
     if (record && followed?.running && isMounted(followed.running)) {
       const { running } = followed;
+      this.#checkAddresses(record);
       await this.#requests.acquire(record);
       await this.#sandboxes.apply(record, running, followed.engineConnectsUntilMs > clock.steady());
       this.#learnNetworks(id);
     } else await this.#sandboxes.release(id);
     await this.#requests.release(id, record ? usedAttachments(record, this.#requests.held(id)) : []);
+  }
+
+  /** The leader would wait for the other container to end, because only this node knows that it runs. @throws AttachmentRequestError */
+  #checkAddresses({ id, networks }: AttachedContainer): void {
+    for (const network of networks.filter(({ addresses }) => addresses.length > 0)) {
+      const isGranted = (task: Task) => grantOf(task, network) !== undefined;
+      if (this.#requests.held(id).some(isGranted)) continue;
+      for (const [otherId, { running }] of this.#followed) {
+        if (!running || !this.#requests.held(otherId).some(isGranted) || !isMounted(running)) continue;
+        const name = this.#options.records.get(otherId)?.name;
+        throw new AttachmentRequestError(
+          `Could not attach to network ${network.target}: the address ${network.addresses.join(" and ")} is in use by container ${name}; choose another address`,
+        );
+      }
+    }
   }
 
   #attachSoon(id: string): void {

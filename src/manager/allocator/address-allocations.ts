@@ -232,7 +232,7 @@ export class AddressAllocations<K extends AddressedKind> {
 
   #giveBack(addresses: readonly HeldAddress[]): void {
     const now = this.#clock.now();
-    for (const { networkId, address } of addresses) this.#pools.giveBackAddress(networkId, address, now);
+    for (const held of addresses) this.#pools.giveBackAddress(held, now);
   }
 
   #releaseAll(addresses: readonly HeldAddress[]): void {

@@ -12,15 +12,10 @@ import {
   parseAddress,
 } from "../../model/network/address.js";
 import { AllocationError } from "./allocation-error.js";
-import { ADDRESS_QUARANTINE_MS, OffsetPool, QUARANTINED_MESSAGE } from "./offset-pool.js";
+import { OffsetPool } from "./offset-pool.js";
 
 /** The maximum number of addresses that are allocated from a range, because offsets are 32-bit numbers. */
 const MAX_SIZE = 2n ** 32n;
-/**
- * The number of out-of-range addresses at which expired ones are first purged; a smaller map is not worth scanning. Later purges wait until the map has
- * doubled.
- */
-const MIN_PURGE = 1024;
 /** The number of bytes in an IPv6 address before the lowest 32 bits, which are the ones that offsets are added to. */
 const HIGH_BYTES = 12;
 
@@ -34,14 +29,8 @@ export class AddressPool {
   readonly #low: number;
   /** The first address that is allocated, as bytes; needed for IPv6. */
   readonly #bytes: Buffer;
-  /**
-   * Addresses that are taken and lie in the subnet, but not in the part that is allocated, with the end of their quarantine; Infinity while they
-   * are held.
-   */
-  readonly #outOfRange = new Map<bigint, number>();
-  /** The end of the quarantine of all these addresses, as an earlier leader may have released any of them; see {@link OffsetPool}. */
-  #outOfRangeQuarantineEndMs = Number.NEGATIVE_INFINITY;
-  #purgeAt = MIN_PURGE;
+  /** Addresses that are taken and lie in the subnet, but not in the part that is allocated. */
+  readonly #outOfRange = new Set<bigint>();
 
   /**
    * Creates the pool of a subnet.
@@ -58,7 +47,7 @@ export class AddressPool {
     const size = Number(all < MAX_SIZE ? all : MAX_SIZE);
     const reserved = [...reservedAddresses(subnet), ...excluded].filter((address) => contains(subnet, address));
     const inside = reserved.map(({ value }) => value - range.first).filter((offset) => offset >= 0n && offset < size);
-    for (const { value } of reserved) this.#outOfRange.set(value, Number.POSITIVE_INFINITY);
+    for (const { value } of reserved) this.#outOfRange.add(value);
     this.#offsets = new OffsetPool(size, inside.map(Number));
   }
 
@@ -78,7 +67,6 @@ export class AddressPool {
   /** Restores the pool of an earlier leader; see {@link OffsetPool.restore}. */
   restore(spare: string | undefined, nowMs: number): void {
     this.#offsets.restore(spare, nowMs);
-    this.#outOfRangeQuarantineEndMs = nowMs + ADDRESS_QUARANTINE_MS;
   }
 
   /** See {@link OffsetPool.finishRestore}. */
@@ -110,14 +98,14 @@ export class AddressPool {
   }
 
   /**
-   * Takes an address that was requested.
-   * @throws AllocationError when it is in use or quarantined
+   * Takes an address that was requested. It skips its quarantine, because whoever asks for it means that address.
+   * @throws AllocationError when it is in use
    */
-  takeChosen(text: string, nowMs: number): string {
+  takeChosen(text: string): string {
     const offset = this.#offsetOf(text);
     const value = this.#valueOf(text);
-    if (offset !== undefined) this.#offsets.takeChosen(offset, nowMs);
-    else this.#takeOutOfRange(value, nowMs);
+    if (offset !== undefined) this.#offsets.takeChosen(offset);
+    else this.#claimOutOfRange(value);
     return formatIp(this.subnet.family, value) + this.#suffix;
   }
 
@@ -131,7 +119,7 @@ export class AddressPool {
   release(text: string, nowMs: number): void {
     const offset = this.#offsetOf(text);
     if (offset !== undefined) this.#offsets.release(offset, nowMs);
-    else this.#releaseOutOfRange(this.#valueOf(text), nowMs);
+    else this.#outOfRange.delete(this.#valueOf(text));
   }
 
   /** When more addresses become available; undefined when none is quarantined. */
@@ -173,24 +161,9 @@ export class AddressPool {
     return address.value;
   }
 
-  #releaseOutOfRange(value: bigint, nowMs: number): void {
-    if (!this.#outOfRange.has(value)) return;
-    this.#outOfRange.set(value, nowMs + ADDRESS_QUARANTINE_MS);
-    if (this.#outOfRange.size < this.#purgeAt) return;
-    for (const [one, until] of this.#outOfRange) if (until <= nowMs) this.#outOfRange.delete(one);
-    this.#purgeAt = Math.max(MIN_PURGE, this.#outOfRange.size * 2);
-  }
-
-  #takeOutOfRange(value: bigint, nowMs: number): void {
-    const until = Math.max(this.#outOfRange.get(value) ?? 0, this.#outOfRangeQuarantineEndMs);
-    if (until !== Number.POSITIVE_INFINITY && until > nowMs) throw new AllocationError(QUARANTINED_MESSAGE);
-    if (until <= nowMs) this.#outOfRange.delete(value);
-    this.#claimOutOfRange(value);
-  }
-
   #claimOutOfRange(value: bigint): void {
     if (this.#outOfRange.has(value)) throw new AllocationError("the address is already in use");
-    this.#outOfRange.set(value, Number.POSITIVE_INFINITY);
+    this.#outOfRange.add(value);
   }
 }
 

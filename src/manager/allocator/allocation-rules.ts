@@ -25,10 +25,11 @@ import { plainStep, writeReport } from "../../model/status/task-report.js";
 import { type StoreReader, taskSlotKey } from "../../store/tables.js";
 import { staysInternal } from "../internal-services.js";
 import { rehearsalId } from "../state-restore.js";
-import { isOver, isWanted, stateOf, statusAt } from "../task-rules/task-life.js";
+import { isAttachment, isOver, isWanted, stateOf, statusAt } from "../task-rules/task-life.js";
 import type { AllocationRules, TakeAddresses } from "./address-allocations.js";
 import type { Allocation } from "./allocation.js";
 import { AllocationError } from "./allocation-error.js";
+import { CONTAINERS_SLOT } from "./last-slots.js";
 import type { AskingSlot, HeldAddress } from "./network-pools.js";
 import { type AttachedNetworks, isNetworkAllocated } from "./network-record.js";
 import type { NodeNetworks } from "./node-networks.js";
@@ -153,7 +154,7 @@ export function taskRules(context: AllocationContext): AllocationRules<"task"> {
         throw new AllocationError(reason, { kind: "service", id: service.id });
       }
       const networkIds = service ? networkIdsOf(task, service, context) : ownNetworkIds(task);
-      const slot = service && askingSlot(task, read, context);
+      const slot = isAttachment(task) ? OF_CONTAINERS : service && askingSlot(task, read, context);
       let isShared = false;
       const take: TakeAddresses = (networkId, options) => {
         const addresses = takeAny(networkId, { ...options, slot });
@@ -193,6 +194,7 @@ const NOTHING: Allocation = [];
 const NO_ALIASES: readonly string[] = [];
 const NO_CHOICE: readonly string[] = [];
 const NO_ADDRESSES: readonly HeldAddress[] = [];
+const OF_CONTAINERS: AskingSlot = { key: CONTAINERS_SLOT, sharable: () => NO_ADDRESSES };
 
 function taskAllocation(task: Task): Allocation {
   if (isOver(task)) return NOTHING;

@@ -20,11 +20,12 @@ import type { Selector } from "../../store/watch-hub.js";
 import type { Dependencies } from "../dependencies.js";
 import type { Reconciler } from "../loop/control-loop.js";
 import { changesRecovery, heldAddresses, RECOVERIES } from "../recovery-holds.js";
-import { isOver, isWanted, stateOf, statusAt } from "../task-rules/task-life.js";
+import { isAttachment, isOver, isWanted, stateOf, statusAt } from "../task-rules/task-life.js";
 import { AddressAllocations } from "./address-allocations.js";
 import { AllocationError, type Blocker } from "./allocation-error.js";
 import { type AllocationContext, nodeRules, serviceRules, taskRules, wantedNetworkIds } from "./allocation-rules.js";
 import { HeldAddresses } from "./held-addresses.js";
+import { CONTAINERS_SLOT } from "./last-slots.js";
 import { choosesSubnet, NetworkPools } from "./network-pools.js";
 import { AttachedNetworks, isNetworkAllocated, nodeLocalRecord } from "./network-record.js";
 import { NodeNetworks } from "./node-networks.js";
@@ -334,17 +335,21 @@ export class Allocator implements Reconciler {
       return;
     }
     this.#removed.taskEnded(task);
-    if (this.#tasks.release(task.id, taskSlotKey(task))) {
+    if (this.#tasks.release(task.id, isAttachment(task) ? CONTAINERS_SLOT : taskSlotKey(task))) {
       this.#hasReleased = true;
       this.#retrySlot(task);
     }
   }
 
-  /** Retries the waiting tasks of a slot in which a task has given up its addresses. */
+  /** Retries the waiting tasks of a slot in which a task has given up its addresses, and those of standalone containers. */
   #retrySlot(task: Task): void {
     const { waiting, dirty } = this.#tasks;
-    if (waiting.size === 0 || task.serviceId === "") return;
-    const tasks = this.#options.store.view((read) => read.find("task", "slot", taskSlotKey(task)));
+    if (waiting.size === 0) return;
+    // A standalone container may wait for this very address.
+    const tasks = this.#options.store.view((read) => [
+      ...(task.serviceId === "" ? [] : read.find("task", "slot", taskSlotKey(task))),
+      ...read.find("task", "runtime", "attachment"),
+    ]);
     for (const { id } of tasks) if (waiting.get(id) !== undefined) dirty.add(id);
   }
 

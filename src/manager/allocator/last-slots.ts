@@ -6,6 +6,9 @@ import type { IpFamily } from "../../model/network/address.js";
 /** Bounds the memory for a large network with ever new services. A slot that is forgotten waits like any other. */
 const MAX_ADDRESSES = 16_384;
 
+/** All standalone containers count as one slot, because no load balancer knows their addresses. */
+export const CONTAINERS_SLOT = "containers";
+
 export class LastSlots {
   /** The oldest come first. */
   readonly #keyByAddress = new Map<string, string>();
@@ -31,9 +34,11 @@ export class LastSlots {
     return this.#keyByAddress.has(address);
   }
 
-  /** Returns the address that a slot has released last, unless another holder has had it since. */
+  /** Returns the address that a slot has released last, unless another holder has had it since. Containers get the one that has rested longest. */
   addressOf(slot: string, family: IpFamily): string | undefined {
-    return this.#addressByKey.get(keyOf(slot, family));
+    const key = keyOf(slot, family);
+    if (slot !== CONTAINERS_SLOT) return this.#addressByKey.get(key);
+    return this.#keyByAddress.entries().find(([, own]) => own === key)?.[0];
   }
 }
 

@@ -27,6 +27,8 @@ export interface HeldAddress {
   readonly address: string;
   /** Whether another task of the same slot held the address when it was taken. */
   readonly isShared?: boolean;
+  /** Whether it was requested, and so may have skipped its quarantine. */
+  readonly isChosen?: boolean;
 }
 
 /** The slot of a task that asks for addresses. */
@@ -169,7 +171,7 @@ export class NetworkPools {
         const address =
           asked === undefined
             ? (this.#takeFormer(networkId, name, family) ?? takeNext(network, family, nowMs))
-            : this.#takeChosen(networkId, network, asked, nowMs);
+            : this.#takeChosen(networkId, network, asked);
         if (address === undefined) {
           const ofSlot = slot && this.#takeOfSlot(networkId, slot, family);
           if (!ofSlot) throw exhaustion(networkId, network, family, nowMs);
@@ -178,11 +180,11 @@ export class NetworkPools {
         }
         if (network.formerNames.get(address) !== name) network.formerNames.delete(address);
         network.lastSlots.forget(address);
-        taken.push({ networkId, address });
+        taken.push(asked === undefined ? { networkId, address } : { networkId, address, isChosen: true });
       }
       return taken;
     } catch (error) {
-      for (const { address } of taken) this.giveBackAddress(networkId, address, nowMs);
+      for (const held of taken) this.giveBackAddress(held, nowMs);
       throw error;
     }
   }
@@ -262,9 +264,11 @@ export class NetworkPools {
   }
 
   /** Puts back an address that was never used. One that has skipped its quarantine returns there. */
-  giveBackAddress(networkId: string, address: string, nowMs: number): void {
+  giveBackAddress({ networkId, address, isChosen }: HeldAddress, nowMs: number): void {
     const network = this.#networks.get(networkId);
-    if (network?.sharers.has(address) || network?.lastSlots.has(address) || network?.formerNames.has(address)) {
+    const wasKnown =
+      network?.sharers.has(address) || network?.lastSlots.has(address) || network?.formerNames.has(address);
+    if (isChosen || wasKnown) {
       this.releaseAddress(networkId, address, nowMs);
     } else this.#poolOf(networkId, address)?.giveBack(address, nowMs);
   }
@@ -292,14 +296,14 @@ export class NetworkPools {
     return network;
   }
 
-  #takeChosen(networkId: string, network: NetworkPool, text: string, nowMs: number): string {
+  #takeChosen(networkId: string, network: NetworkPool, text: string): string {
     const pool = this.#poolOf(networkId, text);
     const address = parseAddress(text);
     if (!pool || !address || !contains(pool.subnet, address)) {
       throw new AllocationError(`${text} is not an address of network ${network.name}`);
     }
     try {
-      return pool.takeChosen(text, nowMs);
+      return pool.takeChosen(text);
     } catch (error) {
       if (!(error instanceof AllocationError)) throw error;
       throw new AllocationError(`${text} of network ${network.name}: ${error.message}`, {

@@ -13,8 +13,6 @@ import { SparseBitmap } from "./sparse-bitmap.js";
 
 /** How long a released address is not reused. A minute gives nodes time to drop their entries for it; a longer time would exhaust small subnets. */
 export const ADDRESS_QUARANTINE_MS = 60_000;
-/** The error message for a requested address that is in quarantine. */
-export const QUARANTINED_MESSAGE = "the address was just released and can be reused after a minute";
 /** The maximum number of spare offsets. It lets a new leader start thousands of tasks at once, and bounds the work of marking the offsets one by one. */
 const MAX_SPARE = 16_384;
 /** At most one in this many free offsets is spare, so that the others can be allocated without rewriting the list. */
@@ -125,15 +123,10 @@ export class OffsetPool {
   }
 
   /**
-   * Takes a certain offset that was requested.
-   * @throws AllocationError when it is in use or quarantined
+   * Takes a certain offset that was requested, also from the quarantine.
+   * @throws AllocationError when it is in use
    */
-  takeChosen(offset: number, nowMs: number): void {
-    this.#expireQuarantine(nowMs);
-    const isQuarantined = this.#inInitialQuarantine(nowMs) && !this.#spare.has(offset) && !this.#reusable.has(offset);
-    if (this.#quarantined.has(offset) || (isQuarantined && !this.#taken.has(offset))) {
-      throw new AllocationError(QUARANTINED_MESSAGE);
-    }
+  takeChosen(offset: number): void {
     const cursor = this.#cursor;
     this.claim(offset);
     this.#cursor = cursor;

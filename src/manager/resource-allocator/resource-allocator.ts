@@ -15,12 +15,19 @@ import { ContainerNetworksService } from "../../api/generated/tswarm/v1/attachme
 import { contains, parseAddress, parseRange } from "../../model/network/address.js";
 import { isLanNetwork } from "../../model/network/lan-networks.js";
 import type { CallContext } from "../../rpc/server-call.js";
-import { invalidArgument, notFound, permissionDenied, resourceExhausted } from "../../rpc/status-error.js";
+import {
+  failedPrecondition,
+  invalidArgument,
+  notFound,
+  permissionDenied,
+  resourceExhausted,
+} from "../../rpc/status-error.js";
 import { newObjectId } from "../../store/object-id.js";
 import { nameKey, type StoreReader } from "../../store/tables.js";
 import { unaryService } from "../calls/unary-service.js";
 import type { Dependencies } from "../dependencies.js";
-import { isAttachment, statusAt } from "../task-rules/task-life.js";
+import { isAttachment, stateOf, statusAt } from "../task-rules/task-life.js";
+import { type AddressConflict, findAddressConflict } from "./address-conflict.js";
 
 export type ResourceAllocatorOptions = Dependencies<"store" | "clock" | "random" | "identity" | "log">;
 
@@ -34,6 +41,8 @@ const MAX_ALIASES = 64;
 const MAX_NETWORKS = 64;
 /** The longest name, id or alias. No DNS name is longer (RFC 1035). */
 const MAX_TEXT = 255;
+/** How long a request waits for its address, which a container that has just stopped keeps for a moment. Nodes wait 15 s for the answer. */
+const ADDRESS_WAIT_MS = 10_000;
 
 export class ResourceAllocator {
   readonly #options: ResourceAllocatorOptions;
@@ -81,6 +90,8 @@ export class ResourceAllocator {
       const networks = configs.map((config) => {
         const network = attachableNetwork(tx, config.target);
         checkConfig(config, network);
+        const lasting = conflictsOf(tx, config, network).find(({ mayEnd }) => !mayEnd);
+        if (lasting) throw failedPrecondition(lasting.text);
         return { target: network.id, addresses: config.addresses, aliases: config.aliases };
       });
       const count = tx.find("task", "node", nodeId).filter(isAttachment).length;
@@ -98,7 +109,36 @@ export class ResourceAllocator {
       });
       tx.create("task", { ...task, status: statusAt(undefined, created, clock.now()) });
     });
+    await this.#untilAllocated(id);
     return { attachmentId: id };
+  }
+
+  /**
+   * A node is not told of a task that has no address, so the answer to its request has to say why.
+   * @throws StatusError (FAILED_PRECONDITION) after it has removed the attachment
+   */
+  async #untilAllocated(id: string): Promise<void> {
+    const { store, clock } = this.#options;
+    const allocated = new AbortController();
+    const check = (): void => {
+      if (!store.view((read) => waitingTask(read, id))) allocated.abort();
+    };
+    const endWatch = store.watch([{ kind: "task", id }], check);
+    check();
+    await clock.pause(ADDRESS_WAIT_MS, allocated.signal);
+    endWatch();
+    if (allocated.signal.aborted) return;
+    const reason = await store.update((tx) => {
+      const task = waitingTask(tx, id);
+      // Without a reason, the allocator is only busy.
+      if (!task?.status?.err) return undefined;
+      tx.remove("task", id);
+      const [conflict] = (task.spec?.networks ?? []).flatMap((config) =>
+        conflictsOf(tx, config, tx.get("network", config.target)),
+      );
+      return conflict?.text ?? task.status.err;
+    });
+    if (reason !== undefined) throw failedPrecondition(reason);
   }
 
   async #detach({ attachmentId }: DetachNetworkRequest, context: CallContext): Promise<DetachNetworkResponse> {
@@ -115,6 +155,19 @@ export class ResourceAllocator {
     });
     return {};
   }
+}
+
+function waitingTask(read: StoreReader, id: string): TaskMessage | undefined {
+  const task = read.get("task", id);
+  return task && stateOf(task) === TaskState.NEW ? task : undefined;
+}
+
+function conflictsOf(
+  read: StoreReader,
+  { addresses }: NetworkAttachmentConfig,
+  network: Network | undefined,
+): readonly AddressConflict[] {
+  return addresses.flatMap((address) => (network && findAddressConflict(read, network, address)) ?? []);
 }
 
 /**

@@ -42,20 +42,21 @@ test("only the asked-for part of a subnet is given out, others may be claimed", 
   t.throws(() => pool.claim("10.1.0.1"), { message: "the address is outside the subnet" });
 });
 
-test("a requested address is allocated when it is free and out of quarantine, inside the range or not", (t) => {
+test("a requested address is allocated when it is free or in quarantine, inside the range or not", (t) => {
   for (const wanted of ["10.0.5.2", "10.0.9.9"]) {
     const pool = poolOf("10.0.0.0/16", "10.0.5.0/29");
-    t.is(pool.takeChosen(wanted, 0), `${wanted}/16`);
-    t.throws(() => pool.takeChosen(wanted, 0), { message: "the address is already in use" });
-    t.is(pool.takeChosen("10.0.5.7", 0), "10.0.5.7/16", "a spare one too");
+    t.is(pool.takeChosen(wanted), `${wanted}/16`);
+    t.throws(() => pool.takeChosen(wanted), { message: "the address is already in use" });
+    t.is(pool.takeChosen("10.0.5.7"), "10.0.5.7/16", "a spare one too");
     t.notRegex(pool.spare, /7/);
     pool.release(wanted, 0);
-    t.throws(() => pool.takeChosen(wanted, ADDRESS_QUARANTINE_MS - 1), { message: /reused after a minute/ });
-    t.is(pool.takeChosen(wanted, ADDRESS_QUARANTINE_MS), `${wanted}/16`);
+    t.is(pool.takeChosen(wanted), `${wanted}/16`);
+    pool.available(ADDRESS_QUARANTINE_MS);
+    t.throws(() => pool.claim(wanted), { message: "the address is already in use" }, "its quarantine frees nothing");
     pool.giveBack(wanted, ADDRESS_QUARANTINE_MS);
-    t.is(pool.takeChosen(wanted, ADDRESS_QUARANTINE_MS), `${wanted}/16`);
+    t.is(pool.takeChosen(wanted), `${wanted}/16`);
   }
-  t.throws(() => poolOf("10.0.0.0/16", undefined, ["10.0.0.1"]).takeChosen("10.0.0.1", 0), {
+  t.throws(() => poolOf("10.0.0.0/16", undefined, ["10.0.0.1"]).takeChosen("10.0.0.1"), {
     message: "the address is already in use",
   });
 });
@@ -82,22 +83,19 @@ test("a new leader's pool allocates spare addresses at once, and the others afte
   t.is(after.available(5000), 124);
   t.is(after.nextWakeMs(5000), 5000 + ADDRESS_QUARANTINE_MS);
   t.is(after.available(5000 + ADDRESS_QUARANTINE_MS), 250);
-  t.throws(() => after.takeChosen("10.0.1.9", 5000), { message: /reused after a minute/ });
-  t.is(after.takeChosen("10.0.1.9", 5000 + ADDRESS_QUARANTINE_MS), "10.0.1.9/24");
+  t.is(after.takeChosen("10.0.1.9"), "10.0.1.9/24");
 });
 
-test("any number of requested addresses outside the range are free again after their quarantine", (t) => {
+test("any number of requested addresses outside the range are free again when they are released", (t) => {
   const pool = poolOf("10.0.0.0/16", "10.0.5.0/29");
   const some = Array.from({ length: 3000 }, (_, i) => `10.0.${100 + (i >> 8)}.${i & 255}`);
   for (const address of some) {
-    pool.takeChosen(address, 0);
+    pool.takeChosen(address);
     pool.release(address, 0);
   }
-  t.throws(() => pool.takeChosen(some[0]!, 0), { message: /reused after a minute/ });
-  for (const address of some) pool.takeChosen(address, ADDRESS_QUARANTINE_MS);
-  for (const address of some) pool.release(address, 2 * ADDRESS_QUARANTINE_MS);
-  t.throws(() => pool.takeChosen(some[0]!, 2 * ADDRESS_QUARANTINE_MS), { message: /reused after a minute/ });
-  t.throws(() => pool.takeChosen("10.0.0.0", 0), { message: "the address is already in use" }, "the network's own");
+  for (const address of some) pool.takeChosen(address);
+  t.throws(() => pool.takeChosen(some[0]!), { message: "the address is already in use" });
+  t.throws(() => pool.takeChosen("10.0.0.0"), { message: "the address is already in use" }, "the network's own");
 });
 
 test("an invalid spare list is ignored, and all free addresses are quarantined", (t) => {

@@ -41,12 +41,14 @@ class Model {
 
   choose(offset: number): string | undefined {
     try {
-      this.pool.takeChosen(offset, this.now);
+      this.pool.takeChosen(offset);
     } catch {
       return undefined;
     }
     this.held.set(++this.#serial, offset);
     this.written = this.pool.spare;
+    // An offset that is asked for skips its quarantine.
+    this.freed.delete(offset);
     return this.#wrong(offset, 1);
   }
 

@@ -8,11 +8,12 @@ import { NetworkAttachmentConfig, NodeRole, TaskState } from "../../../src/api/g
 import { ContainerNetworksService } from "../../../src/api/generated/tswarm/v1/attachment.js";
 import { NetworkChangesService } from "../../../src/api/generated/tswarm/v1/network_changes.js";
 import { MAX_ATTACHMENTS_PER_NODE } from "../../../src/manager/resource-allocator/resource-allocator.js";
+import { bareAddress } from "../../../src/model/network/address.js";
 import { callUnary, openChannel, type UnaryMethod } from "../../../src/rpc/client-call.js";
 import { outcomeOf } from "../../rpc/call-outcome.js";
 import { admit, agentIdentity } from "../admitted-nodes.js";
 import { FakeAgent } from "../fake-agent.js";
-import { nodeId, TestCluster } from "../test-cluster.js";
+import { nodeId, processService, TestCluster } from "../test-cluster.js";
 
 const DOCKER = { engine: { engineVersion: "28.5.2", plugins: [{ type: "Network", name: "overlay" }] } };
 const { attachNetwork, detachNetwork } = ResourceAllocatorService;
@@ -165,6 +166,57 @@ test("invalid attachment requests are refused with a reason", async (t) => {
     "INVALID_ARGUMENT: invalid argument: attachment ID is missing",
   );
   t.is(await outcomeOf(call(node, detachNetwork, { attachmentId: "gone" })), "NOT_FOUND: attachment gone not found");
+});
+
+/** Moves the clock until a call has ended. */
+async function afterWaiting(cluster: TestCluster, pending: Promise<unknown>): Promise<string> {
+  const isExplained = () =>
+    cluster.manager.store
+      .view((read) => read.all("task"))
+      .some(({ status }) => status?.state === TaskState.NEW && status.err);
+  await cluster.until("the allocator has said why", isExplained);
+  cluster.clock.advance(10_000);
+  return outcomeOf(pending);
+}
+
+test("an address that is taken is refused with its holder, at once unless that may be ending", async (t) => {
+  const cluster = await TestCluster.start(t, 1);
+  const node = await dockerNode(t, cluster, 2);
+  await cluster.createNetwork("shared", { attachable: true });
+  const { id } = await cluster.createService(processService("web", 1, { task: { networks: [{ target: "shared" }] } }));
+  await cluster.untilRunning(id, 1);
+  await attach(node, "shared", "10.0.1.50");
+  await cluster.until("the node has an address", () => node.agent.node?.attachments.length === 2);
+  for (const [prefix, holder] of [
+    ["10.0.1.1", "the gateway or another reserved address"],
+    ["10.0.1.255", "the gateway or another reserved address"],
+    [cluster.service(id)!.endpoint!.virtualIps[0]!.addr, "the virtual IP of service web"],
+    [cluster.tasks(id)[0]!.networks[0]!.addresses[0]!, "in use by task web.1"],
+    [node.agent.node!.attachments[1]!.addresses[0]!, "in use by node docker2"],
+  ]) {
+    const address = bareAddress(prefix!);
+    t.is(
+      await outcomeOf(attach(node, "shared", address)),
+      `FAILED_PRECONDITION: the address ${address} is ${holder}; choose another address`,
+    );
+  }
+  t.regex(await afterWaiting(cluster, attach(node, "shared", "10.0.1.50")), /in use by container c1 on node docker2/);
+  t.is(cluster.manager.store.view((read) => read.find("task", "runtime", "attachment")).length, 1);
+});
+
+test("containers get the addresses that containers have released, also on a full network", async (t) => {
+  const cluster = await TestCluster.start(t, 1);
+  const node = await dockerNode(t, cluster, 2);
+  await cluster.createNetwork("small", { attachable: true, ipam: { configs: [{ subnet: "10.9.0.0/29" }] } });
+  const first = await attach(node, "small", "10.9.0.6");
+  await cluster.until("the node has an address", () => node.agent.node?.attachments.length === 2);
+  const others = await Promise.all([1, 2, 3].map(() => attach(node, "small")));
+  const successor = attach(node, "small", "10.9.0.6");
+  await call(node, detachNetwork, first);
+  t.deepEqual(taskOf(cluster, (await successor).attachmentId)?.networks[0]?.addresses, ["10.9.0.6/29"]);
+  for (const one of others) await call(node, detachNetwork, one);
+  await Promise.all(others.map(() => attach(node, "small")));
+  t.regex(await afterWaiting(cluster, attach(node, "small")), /^FAILED_PRECONDITION: .*network small.*10\.9\.0\.0\/29/);
 });
 
 test("a node that was taken over cannot fill the store with attachments", async (t) => {

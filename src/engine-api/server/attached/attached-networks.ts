@@ -24,7 +24,7 @@ export interface NetworkChange extends RequestedNetworks {
   readonly engineConnects?: boolean;
 }
 
-/** The timeout of a change. An address that is asked for may be quarantined for a minute. */
+/** The timeout of a change. A node that has just started waits up to 80 s for the managers. */
 const SET_TIMEOUT_MS = 120_000;
 
 export class AttachedNetworks {
