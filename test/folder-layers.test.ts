@@ -168,7 +168,7 @@ const FEATURES: readonly Folder[] = [
   ...independent("monitoring", "failure-logs handshakes"),
   ...independent(
     "networks",
-    "default-encryption engine-dns ipv6-egress internal-dns internal-services load-balancing native-ipv6 network-changes publish-addresses shared-addresses",
+    "default-encryption engine-dns free-ports ipv6-egress internal-dns internal-services load-balancing native-ipv6 network-changes publish-addresses shared-addresses",
   ),
   ...independent("stacks", "migration-holds project-files compose-meaning hostnames containers"),
   ...independent("tasks", "lifecycle-hooks readiness schedules secret-variables sockets tmpfs-owners umask"),
@@ -262,8 +262,9 @@ const FEATURES: readonly Folder[] = [
   },
   {
     folder: "features/networks/allow-lists",
-    imports: `${CORE} ingress volumes cluster-images`,
-    reason: "the lists cover pre-start steps and pushed databases, and public destinations include the proxy",
+    imports: `${CORE} ingress volumes cluster-images free-ports`,
+    reason:
+      "the lists cover pre-start steps, pushed databases and free ports, and public destinations include the proxy",
   },
 ];
 

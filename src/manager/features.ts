@@ -19,6 +19,7 @@ import { SILENCING } from "./features/monitoring/notifications/silences.js";
 import { ALLOW_LISTS } from "./features/networks/allow-lists/feature.js";
 import { DEFAULT_ENCRYPTION } from "./features/networks/default-encryption/feature.js";
 import { ENGINE_DNS } from "./features/networks/engine-dns/feature.js";
+import { FREE_PORTS } from "./features/networks/free-ports/feature.js";
 import { INTERNAL_DNS } from "./features/networks/internal-dns/feature.js";
 import { INTERNAL_WITH_PORTS } from "./features/networks/internal-services/feature.js";
 import { IPV6_EGRESS } from "./features/networks/ipv6-egress/feature.js";
@@ -68,6 +69,8 @@ export const FEATURES: Features = combineFeatures([
   NETWORK_CHANGES,
   PUBLISH_ADDRESSES,
   ALLOW_LISTS,
+  // The lists ask whether a write begins free ports, so they come before it is recorded.
+  FREE_PORTS,
   NATIVE_IPV6,
   SHARED_ADDRESSES,
   PROJECT_VARIABLES,

@@ -77,9 +77,6 @@ function* ofNetworks(spec: ServiceSpec, networks: readonly Network[]): Iterable<
     if (local === "host" && publishedPort !== 0 && publishedPort !== targetPort) {
       yield `port ${targetText(port)} is not published as ${publishedText(port)}; on network host, the container listens on the node's own ports`;
     }
-    if (local === undefined && publishedPort === 0) {
-      yield `port ${targetText(port)} is not published; in host mode, give the port a published port number, because a free one is chosen only on network bridge`;
-    }
     if (lan !== undefined) {
       yield `port ${targetText(port)} is not published in host mode; use the task's address on network ${lan}, or ingress mode`;
     }

@@ -3,7 +3,6 @@
 import { isIpv6 } from "../../../overlay/ipv6.js";
 import { macFromAddress } from "../../../overlay/mac-address.js";
 import type { Network, Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { PortConfig_PublishMode } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { AttachedContainer, type AttachedNetwork } from "../../api/generated/tswarm/v1/attachment.js";
 import { EndpointKind, EndpointState } from "../../api/generated/tswarm/v1/link.js";
 import type {
@@ -18,9 +17,9 @@ import { ingressAttachment } from "../../model/network/ingress-attachment.js";
 import { networkOfNode, nodeLocalDriver } from "../../model/network/node-local-networks.js";
 import { isInterface } from "../../model/ports/host-address.js";
 import { publishingOf, restrictionOf } from "../../model/ports/publish-label.js";
-import { assignedPorts } from "../../model/ports/publish-rows.js";
 import { hasComposeMeaning } from "../../model/stacks/compose-meaning.js";
 import { type ClusterView, lifeState } from "../cluster-view.js";
+import { numberedPorts } from "../network/free-ports.js";
 import { savedGatewayAddresses } from "../network/gateway-addresses.js";
 import { type LocalTask, protocolName } from "../network/local-task.js";
 import type { MembersView } from "../probe/members.js";
@@ -111,21 +110,19 @@ function containerOf(task: Task): AttachedContainer {
     .map((one) => ({ ...one, aliases: [] }));
   const mode = networkOfNode(task);
   const { addressesOf } = restrictionOf(publishingOf(task));
-  const ports = (mode ? [] : assignedPorts(task))
-    .filter(({ publishMode, publishedPort }) => publishMode === PortConfig_PublishMode.HOST && publishedPort > 0)
-    .flatMap((port) => {
-      const { protocol, targetPort, publishedPort } = port;
-      // Docker's clients parse the address, so they get no name of an interface, and a prefix without its length.
-      const addresses = addressesOf(port)
-        ?.filter((address) => !isInterface(address))
-        .map(bareAddress) ?? [""];
-      return addresses.map((hostAddress) => ({
-        protocol: protocolName(protocol),
-        targetPort,
-        publishedPort,
-        hostAddress,
-      }));
-    });
+  const ports = (mode ? [] : numberedPorts(task, undefined)).flatMap((port) => {
+    const { protocol, targetPort, publishedPort } = port;
+    // Docker's clients parse the address, so they get no name of an interface, and a prefix without its length.
+    const addresses = addressesOf(port)
+      ?.filter((address) => !isInterface(address))
+      .map(bareAddress) ?? [""];
+    return addresses.map((hostAddress) => ({
+      protocol: protocolName(protocol),
+      targetPort,
+      publishedPort,
+      hostAddress,
+    }));
+  });
   return AttachedContainer.fromPartial({
     containerId: task.status?.runtimeStatus?.value.containerId,
     name: taskName(task),

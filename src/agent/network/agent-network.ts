@@ -4,7 +4,7 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { PortConfig_PublishMode, type PortStatus } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { PortStatus } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { EndpointState } from "../../api/generated/tswarm/v1/link.js";
 import type { CheckResult } from "../../api/generated/tswarm/v1/route_checks.js";
 import { KeyedQueue } from "../../async/keyed-queue.js";
@@ -15,7 +15,6 @@ import { type EngineDns, usesEngineDns } from "../../model/network/engine-dns.js
 import { ingressAttachment } from "../../model/network/ingress-attachment.js";
 import { networkOfNode } from "../../model/network/node-local-networks.js";
 import { hasLists, listsOf, readTaskLists, type TaskLists, withLists } from "../../model/network/task-allow-lists.js";
-import { assignedPorts } from "../../model/ports/publish-rows.js";
 import type { PrimaryAnswer } from "../../model/readiness/primary-claims.js";
 import type { Readiness } from "../../model/readiness/readiness.js";
 import type { PortNote } from "../../model/status/task-report.js";
@@ -23,6 +22,7 @@ import { type LanAddresses, TaskError, type TaskSandbox } from "../runtime/contr
 import type { ActivateOptions, DrainOptions, TaskNetwork } from "../worker/sandbox-lifecycle.js";
 import type { ContainerChange } from "./data-plane/data-plane-protocol.js";
 import type { NetworkKey } from "./encryption/network-key-ring.js";
+import { type NodePorts, numberedPorts, withChosenPorts } from "./free-ports.js";
 import { type LocalAttachment, type LocalTask, readTask } from "./local-task.js";
 import { type NetworkFacts, readNetwork } from "./network-facts.js";
 import type { StoredTask } from "./network-state-file.js";
@@ -51,6 +51,8 @@ export interface AgentNetworkOptions extends SandboxSockets, TaskRecordsOptions,
   readonly freezes?: RouteChecksOptions["freezes"];
   /** Returns the present settings of the node's engine. */
   readonly engineDns?: () => EngineDns | undefined;
+  /** Without it, every port counts as free. */
+  readonly readTakenPorts?: NodePorts["readTaken"];
   /** Fills in the placeholders of a task. @throws TaskError */
   readonly expand: (task: Task) => Task;
 }
@@ -177,9 +179,14 @@ export class AgentNetwork implements TaskNetwork {
   }
 
   async connect(assigned: Task, hostname = this.#tasks.get(assigned.id)?.task.hostname): Promise<TaskSandbox> {
-    const { namespacePath, expand } = this.#options;
+    const { namespacePath, expand, readTakenPorts = () => () => false } = this.#options;
     const task = expand(assigned);
-    const { task: described, networks } = readTask(task, hostname);
+    const { task: asked, networks } = readTask(task, hostname);
+    const described = withChosenPorts(asked, task, {
+      tasks: this.tasks,
+      readTaken: readTakenPorts,
+      random: Math.random,
+    });
     const known = this.#tasks.get(described.id);
     const engineDns = known ? known.task.engineDns : this.#engineDnsFor(task);
     const read = { ...described, ...(engineDns && { engineDns }) };
@@ -374,7 +381,7 @@ export class AgentNetwork implements TaskNetwork {
   portStatus(task: Task): PortStatus | undefined {
     // Such a task uses the host's ports directly, so none is published for it.
     if (networkOfNode(task) === "host" || this.#tasks.get(task.id)?.task.lan?.hasGateway) return undefined;
-    const ports = assignedPorts(task).filter((port) => port.publishMode === PortConfig_PublishMode.HOST);
+    const ports = [...numberedPorts(task, this.#tasks.get(task.id)?.task)];
     return ports.length === 0 ? undefined : { ports };
   }
 

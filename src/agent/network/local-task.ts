@@ -36,6 +36,8 @@ export interface PublishedPort {
   readonly protocol: TransportProtocol;
   readonly targetPort: number;
   readonly publishedPort: number;
+  /** Whether this node has chosen the published port. */
+  readonly isChosen?: boolean;
   /** The only address of the node at which a container that a user started publishes the port; all of them when absent. */
   readonly hostAddress?: string;
   /** The only addresses, prefixes and interfaces on which a service publishes the port; all of them when absent. */

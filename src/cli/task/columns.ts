@@ -196,7 +196,7 @@ function taskPorts(task: Task): string[] {
   const ports = task.status?.portStatus?.ports ?? [];
   return formatTaskPorts(
     task,
-    ports.filter(({ publishMode }) => publishMode === PublishMode.HOST),
+    ports.filter(({ publishMode, publishedPort }) => publishMode === PublishMode.HOST && publishedPort > 0),
   );
 }
 

@@ -17,12 +17,14 @@ import { withInternalDns } from "../../model/network/internal-dns.js";
 import { asAnsweringOnly } from "../../model/network/internal-tasks.js";
 import { withEgressDecision } from "../../model/network/ipv6-egress.js";
 import { hasLostNetworks, reservedAddresses, withSharedAddress } from "../../model/network/slot-addresses.js";
+import { withFreePorts } from "../../model/ports/free-ports.js";
 import { reportedListeners } from "../../model/ports/host-listeners.js";
 import { withPublishLabel } from "../../model/ports/publish-rows.js";
 import { inRehearsal } from "../../model/rehearsal.js";
 import type { Refusal } from "../../model/status/refusal.js";
 import { plainStep, writeReport } from "../../model/status/task-report.js";
 import { type StoreReader, taskSlotKey } from "../../store/tables.js";
+import { hasFreePorts } from "../free-ports.js";
 import { staysInternal } from "../internal-services.js";
 import { rehearsalId } from "../state-restore.js";
 import { isAttachment, isOver, isWanted, stateOf, statusAt } from "../task-rules/task-life.js";
@@ -174,7 +176,9 @@ export function taskRules(context: AllocationContext): AllocationRules<"task"> {
       const cluster = read.all("cluster")[0]?.spec;
       const rehearsal = rehearsalId(read);
       const isInternal = service !== undefined && staysInternal(read, service);
-      const decided = (one: Task): Task => {
+      const opensFreePorts = service !== undefined && hasFreePorts(read, service);
+      const decided = (given: Task): Task => {
+        const one = opensFreePorts ? withFreePorts(given) : given;
         const marked = withEgressDecision(isInternal ? asAnsweringOnly(one) : one, cluster);
         return inRehearsal(withInternalDns(marked, cluster), rehearsal);
       };

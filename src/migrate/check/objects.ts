@@ -146,7 +146,7 @@ function ofService(service: Service, read: StoreReader, dataPathPort: number): r
   ];
 }
 
-/** Docker's engine chooses a number for such a port, and tswarm's nodes would not publish it. */
+/** Docker's engine chooses a number for such a port, and tswarm's nodes do so only for services that were changed after the migration. */
 function unnumberedPorts(spec: ServiceSpec, read: StoreReader): readonly string[] {
   if (serviceNetworks(spec).some(({ target }) => predefinedNetwork(read.get("network", target)))) return [];
   return (spec.endpoint?.ports ?? [])

@@ -58,6 +58,8 @@ export const SANDBOX_OF_LABEL = "tswarm.sandbox-of";
 export const ISOLATED_LABEL = "tswarm.isolated";
 /** The label of a task that has a link to its host only for its published ports; see internal-tasks.ts. */
 export const ANSWERS_ONLY_LABEL = "tswarm.answers-only";
+/** The label of a task whose node chooses the numbers that its ports in host mode lack; see free-ports.ts. */
+export const FREE_PORTS_LABEL = "tswarm.free-ports";
 /** The label of a task that may connect to IPv6 addresses outside of the cluster; its value says on which hosts. */
 export const TASK_EGRESS_LABEL = "tswarm.ipv6-egress";
 /** The label of each task of a rehearsal; its value is the id of that cluster. */

@@ -59,7 +59,6 @@ const WARNED: readonly (readonly [service: PartialServiceSpec, text: RegExp])[] 
     { task: { networks: on("vault") }, endpoint: port(HOST) },
     /^port 80 is not published, because all networks .* are internal/,
   ],
-  [{ endpoint: port(HOST, 0) }, /^port 80 is not published; in host mode, give the port a published port number/],
   [
     { task: { runtime: CONTAINER, networks: [{ target: "bridge", aliases: ["db"] }] } },
     /^the alias db has no effect, because network bridge/,

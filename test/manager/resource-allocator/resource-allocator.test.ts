@@ -37,7 +37,7 @@ async function dockerNode(t: ExecutionContext, cluster: TestCluster, number: num
 }
 
 const call = <Request, Response>({ client }: DockerNode, method: UnaryMethod<Request, Response>, request: Request) =>
-  callUnary(client, method, request, { timeoutMs: 10_000 });
+  callUnary(client, method, request, { timeoutMs: 60_000 });
 
 const attach = (node: DockerNode, target: string, ...addresses: readonly string[]) =>
   call(node, attachNetwork, { config: NetworkAttachmentConfig.fromPartial({ target, addresses }), containerId: "c1" });

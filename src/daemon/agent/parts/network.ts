@@ -1,6 +1,7 @@
 /** The parts that give tasks their networks and names, and count their traffic. */
 import { connectTcp, namespacePath, openNamespace } from "../../../../netns/index.js";
 import { sandboxNamespace } from "../../../../overlay/names.js";
+import { takenTest } from "../../../agent/attachments/node-ports.js";
 import { unaryHandler } from "../../../agent/calls/call-handler.js";
 import { NameServer } from "../../../agent/dns/name-server.js";
 import { EngineDnsReader } from "../../../agent/engine/engine-dns-reader.js";
@@ -40,6 +41,7 @@ export function network({ options, dataPlane, facts, parts }: PartContext): Part
     },
     freezes: parts.freezes,
     engineDns: () => engineDns.read(),
+    readTakenPorts: () => takenTest(parts.ports.taken),
     expand: (task) => expandTask(task, templateNode),
     now: Date.now,
     log,

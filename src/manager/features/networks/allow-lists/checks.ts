@@ -1,7 +1,6 @@
 /** Refuses a list of addresses that is wrong, or would not hold. Only changes are checked. */
 import type { Service } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../../../api/generated/docker/swarmkit/v1/specs.js";
-import type { PortConfig } from "../../../../api/generated/docker/swarmkit/v1/types.js";
 import { quoted } from "../../../../model/labels/label-faults.js";
 import { ALLOW_LABELS, allowLabelOf, listBytes, MAX_LIST_BYTES } from "../../../../model/network/allow-list-labels.js";
 import {
@@ -29,6 +28,7 @@ import { hostnameOf } from "../../../calls/names.js";
 import type { ServiceWrite } from "../../../control/hooks.js";
 import { isOwnChoice } from "../../../control/own-choice.js";
 import { isNodeLost, isOnNode, isWanted } from "../../../task-rules/task-life.js";
+import { beginningFreePorts } from "../free-ports/beginning.js";
 import { lacksLists } from "./assignments.js";
 import { portsKeptPrivate } from "./database-ports.js";
 import { followers } from "./sources.js";
@@ -47,13 +47,16 @@ export function checkLists(write: ServiceWrite, read: StoreReader): void {
     for (const problem of problemsOf(label, spec, read)) if (!known.includes(problem)) throw invalidArgument(problem);
   }
   if (stored) checkNodes(spec, stored, read);
-  if (stored && isOwnChoice(write, read)) checkAddedPorts(spec, stored, portsKeptPrivate(write, read));
+  if (stored && isOwnChoice(write, read)) checkAddedPorts(write, stored, read);
 }
 
 /** The ports of a new service pass, because whoever writes them writes the list at the same time. @throws StatusError */
-function checkAddedPorts(spec: ServiceSpec, stored: Service, closed: readonly PortConfig[]): void {
+function checkAddedPorts(write: ServiceWrite, stored: Service, read: StoreReader): void {
+  const { spec } = write;
   if (spec.annotations?.labels[ALLOW_FROM_LABEL] === undefined) return;
-  const known = new Set([...(stored.spec?.endpoint?.ports ?? []), ...closed].map(portKey));
+  const free = new Set(beginningFreePorts(write, read).map(portKey));
+  const open = stored.spec?.endpoint?.ports.filter((port) => !free.has(portKey(port))) ?? [];
+  const known = new Set([...open, ...portsKeptPrivate(write, read)].map(portKey));
   const added = spec.endpoint?.ports.filter((port) => !known.has(portKey(port)) && isOpenToAll(spec, port)) ?? [];
   if (added.length === 0) return;
   const [scope] = scopeTexts(added.filter(({ publishedPort }) => publishedPort > 0).map(transportPort));

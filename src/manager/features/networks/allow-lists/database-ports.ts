@@ -29,6 +29,7 @@ import { PRIVATE_PORTS, privateKeysOf, servicesWithPrivatePorts } from "../../..
 import { addExtension } from "../../../resource-records.js";
 import { isNodeLost } from "../../../task-rules/task-life.js";
 import { hasDatabaseImage } from "../../images/cluster-images/records.js";
+import { beginningFreePorts } from "../free-ports/beginning.js";
 import { lacksLists } from "./assignments.js";
 
 export const DATABASE_PORTS: AdmissionStep = {
@@ -103,7 +104,16 @@ function admitsText(ports: readonly PortConfig[]): string {
   return `${portsText(ports)} ${ports.length === 1 ? "admits" : "admit"} only ${PRIVATE_CLIENTS}`;
 }
 
+/** A port that gets its first free number has been closed so far, so it counts as new. */
 function beginningPorts(write: ServiceWrite, read: StoreReader): readonly PortConfig[] {
+  const changed = changedPorts(write, read);
+  const free = new Set(beginningFreePorts(write, read));
+  if (free.size === 0 || !mayBeginAccessDefault(read) || isTakenOver(write, read)) return changed;
+  const opened = databasePorts(write.spec, hasDatabaseImage(read, write.spec)).filter((port) => free.has(port));
+  return [...new Set([...changed, ...opened])];
+}
+
+function changedPorts(write: ServiceWrite, read: StoreReader): readonly PortConfig[] {
   const { spec, stored } = write;
   if (isRollback(write)) return returningPorts(write, read);
   const ports = newDatabasePorts(spec, stored?.spec, hasDatabaseImage(read, spec));
