@@ -57,11 +57,11 @@ step("containers and tasks with NET_ADMIN run, and exchange large answers", asyn
   );
   t.regex(await two.docker(`run --rm --network shop ${IMAGE} ip link show eth0`), /mtu 1230 /);
   for (const flags of ["", "--cap-add NET_ADMIN "]) {
-    t.is((await two.docker(`run --rm ${flags}--network shop ${IMAGE} wget -qO- http://vpn/large`)).length, 100_000);
+    await two.until(`run --rm ${flags}--network shop ${IMAGE} timeout 10 wget -qO- http://vpn/large`, /^x{100000}$/);
   }
   await two.docker(`run -d --name plain ${IMAGE}`);
   await two.docker("network connect shop plain");
-  t.is(await two.docker("exec plain wget -qO- http://vpn"), "served");
+  await two.until("exec plain timeout 10 wget -qO- http://vpn", /^served$/m);
   await two.docker("rm -f plain");
   t.notRegex(cluster.logs(), /disable_ipv6/);
 });
@@ -69,7 +69,8 @@ step("containers and tasks with NET_ADMIN run, and exchange large answers", asyn
 // A command has 60 s, so none of these can wait for the quarantine of an address.
 step("a container has its --ip again after a stop, a restart and its removal, on any host", async (t, one, two) => {
   const run = `run -d --name fixed --network shop --ip 10.9.0.50 ${IMAGE}`;
-  const untilServed = () => one.until(`run --rm --network shop ${IMAGE} timeout 5 wget -qO- http://10.9.0.50`, /^served$/m);
+  const untilServed = () =>
+    one.until(`run --rm --network shop ${IMAGE} timeout 5 wget -qO- http://10.9.0.50`, /^served$/m);
   const timed = async (person: DockerCliUser, command: string) => {
     const startMs = performance.now();
     await person.docker(command);
@@ -103,45 +104,48 @@ step("a container that cannot have its --ip is told who has it", async (_t, one,
   await fails(two, "10.8.0.2", /10\.8\.0\.2 is not an address of network shop/);
 });
 
-step("a port in host mode without a number gets a free one, which outlasts a restart of tswarmd", async (t, one, two) => {
-  const ports = "--publish mode=host,target=80 --publish mode=host,target=80,published=8081";
-  await one.docker(`${CREATE} --name web ${ports} --constraint node.role==worker ${IMAGE}`);
-  await one.docker(
-    `${CREATE} --name pair --replicas 2 --publish mode=host,target=80 --constraint node.role==worker ${IMAGE}`,
-  );
-  const shown = async () => {
-    const text = await one.docker("service ps web pair --format {{.Ports}}");
-    return [...text.matchAll(/:(\d+)->80/g)].map(([, number]) => Number(number)).sort((a, b) => a - b);
-  };
-  const url = (port: number) => `http://${cluster.host("host2").address}:${port}`;
-  const get = (port: number) => cluster.run("host1", ["sh", "-c", `curl -s --noproxy '*' -m 2 ${url(port)} || :`]);
-  const untilServed = (all: readonly number[]) =>
-    cluster.until("all ports answer", () => all.every((port) => get(port) === "served\n"));
-  const numbers = await shown();
-  t.is(new Set(numbers).size, 4);
-  t.true(numbers[0] === 8081 && numbers[1]! >= 61_000, numbers.join());
-  await untilServed(numbers);
-  t.regex(await two.docker("ps --filter name=web. --format {{.Ports}}"), /:6\d{4}->80/);
-  t.regex(cluster.control(["service", "ps", "web"]), /:6\d{4}->80/);
-  await one.fails(
-    `${CREATE} --name other -p ${numbers[1]}:80 ${IMAGE}`,
-    /is in use by task (web|pair)\.\d on node host2/,
-  );
+step(
+  "a port in host mode without a number gets a free one, which outlasts a restart of tswarmd",
+  async (t, one, two) => {
+    const ports = "--publish mode=host,target=80 --publish mode=host,target=80,published=8081";
+    await one.docker(`${CREATE} --name web ${ports} --constraint node.role==worker ${IMAGE}`);
+    await one.docker(
+      `${CREATE} --name pair --replicas 2 --publish mode=host,target=80 --constraint node.role==worker ${IMAGE}`,
+    );
+    const shown = async () => {
+      const text = await one.docker("service ps web pair --format {{.Ports}}");
+      return [...text.matchAll(/:(\d+)->80/g)].map(([, number]) => Number(number)).sort((a, b) => a - b);
+    };
+    const url = (port: number) => `http://${cluster.host("host2").address}:${port}`;
+    const get = (port: number) => cluster.run("host1", ["sh", "-c", `curl -s --noproxy '*' -m 2 ${url(port)} || :`]);
+    const untilServed = (all: readonly number[]) =>
+      cluster.until("all ports answer", () => all.every((port) => get(port) === "served\n"));
+    const numbers = await shown();
+    t.is(new Set(numbers).size, 4);
+    t.true(numbers[0] === 8081 && numbers[1]! >= 61_000, numbers.join());
+    await untilServed(numbers);
+    t.regex(await two.docker("ps --filter name=web. --format {{.Ports}}"), /:6\d{4}->80/);
+    t.regex(cluster.control(["service", "ps", "web"]), /:6\d{4}->80/);
+    await one.fails(
+      `${CREATE} --name other -p ${numbers[1]}:80 ${IMAGE}`,
+      /is in use by task (web|pair)\.\d on node host2/,
+    );
 
-  await cluster.stopDaemon("host2");
-  await cluster.startDaemon("host2");
-  await cluster.untilReady();
-  await one.docker(
-    `${CREATE} --name local --publish mode=host,target=80 --label tswarm.allow-from=none --constraint node.role==worker ${IMAGE}`,
-  );
-  t.deepEqual(await shown(), numbers);
-  await untilServed(numbers);
-  const closed = Number(/:(\d+)->/.exec(await one.docker("service ps local --format {{.Ports}}"))![1]);
-  await cluster.until("the node itself is served", () =>
-    cluster.run("host2", ["sh", "-c", `curl -s --noproxy '*' -m 2 ${url(closed)} || :`]).includes("served"),
-  );
-  t.is(get(closed), "");
-});
+    await cluster.stopDaemon("host2");
+    await cluster.startDaemon("host2");
+    await cluster.untilReady();
+    await one.docker(
+      `${CREATE} --name local --publish mode=host,target=80 --label tswarm.allow-from=none --constraint node.role==worker ${IMAGE}`,
+    );
+    t.deepEqual(await shown(), numbers);
+    await untilServed(numbers);
+    const closed = Number(/:(\d+)->/.exec(await one.docker("service ps local --format {{.Ports}}"))![1]);
+    await cluster.until("the node itself is served", () =>
+      cluster.run("host2", ["sh", "-c", `curl -s --noproxy '*' -m 2 ${url(closed)} || :`]).includes("served"),
+    );
+    t.is(get(closed), "");
+  },
+);
 
 step("a start without a manager fails, and says so", async (_t, _one, two) => {
   await two.docker(`run --rm --network shop ${IMAGE} true`);

@@ -277,6 +277,8 @@ export class AgentNetwork implements TaskNetwork {
     this.#records.rows.withdrawTask({ ...local, attachments: before.filter((one) => !isKept(one)) });
     await this.#sandboxes.build(local, networks, change);
     await this.#records.publish(local.id, EndpointState.ENDPOINT_ACTIVE, CONNECT_DEADLINE_MS);
+    // As for a task, the virtual addresses of a network that the node has just joined have to be there first.
+    await this.#servicesApplied;
   }
 
   /** Moves a task's sandbox into the namespace that an engine has mounted at the path. @throws TaskError */

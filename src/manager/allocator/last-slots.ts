@@ -34,11 +34,12 @@ export class LastSlots {
     return this.#keyByAddress.has(address);
   }
 
-  /** Returns the address that a slot has released last, unless another holder has had it since. Containers get the one that has rested longest. */
-  addressOf(slot: string, family: IpFamily): string | undefined {
+  /** Lists the address that a slot has released last, unless another holder has had it since. For containers it lists all, the oldest first. */
+  *addressesOf(slot: string, family: IpFamily): Iterable<string> {
     const key = keyOf(slot, family);
-    if (slot !== CONTAINERS_SLOT) return this.#addressByKey.get(key);
-    return this.#keyByAddress.entries().find(([, own]) => own === key)?.[0];
+    if (slot === CONTAINERS_SLOT) {
+      for (const [address, own] of this.#keyByAddress) if (own === key) yield address;
+    } else if (this.#addressByKey.has(key)) yield this.#addressByKey.get(key)!;
   }
 }
 

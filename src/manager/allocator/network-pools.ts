@@ -208,8 +208,9 @@ export class NetworkPools {
 
   /** Takes an address that a slot has released or holds. It needs no quarantine either: it means the same service. */
   #takeOfSlot(networkId: string, slot: AskingSlot, family: IpFamily): HeldAddress | undefined {
-    const released = this.#reclaim(networkId, this.#network(networkId).lastSlots.addressOf(slot.key, family));
-    if (released !== undefined) return { networkId, address: released };
+    for (const address of this.#network(networkId).lastSlots.addressesOf(slot.key, family)) {
+      if (this.#reclaim(networkId, address) !== undefined) return { networkId, address };
+    }
     const held = slot
       .sharable()
       .find((one) => one.networkId === networkId && parseAddress(one.address)?.family === family);
