@@ -14,6 +14,7 @@ import type {
 import { taskName } from "../../model/labels/task-label.js";
 import { bareAddress, formatIp, rangeAround } from "../../model/network/address.js";
 import { ingressAttachment } from "../../model/network/ingress-attachment.js";
+import { lanNetworksOf } from "../../model/network/lan-networks.js";
 import { networkOfNode, nodeLocalDriver } from "../../model/network/node-local-networks.js";
 import { isInterface } from "../../model/ports/host-address.js";
 import { publishingOf, restrictionOf } from "../../model/ports/publish-label.js";
@@ -55,6 +56,10 @@ export class LocalNetworks {
   list(): readonly Network[] {
     const { tasks, sandboxes } = this.#options;
     const joined = new Set(sandboxes().flatMap(({ attachments }) => attachments.map(({ networkId }) => networkId)));
+    const onLan = new Set(sandboxes().flatMap(({ id, lan }) => (lan ? id : [])));
+    for (const task of tasks().filter(({ id }) => onLan.has(id))) {
+      for (const { id } of lanNetworksOf(task)) joined.add(id);
+    }
     const ofTasks = tasks()
       .flatMap(({ networks }) => networks.flatMap(({ network }) => network ?? []))
       .filter(({ id }) => joined.has(id))
