@@ -119,7 +119,7 @@ export type PacketAction =
   /** Copies the connection's mark to the packet. Hooks prerouting, input and output. */
   | { readonly kind: "restore-mark"; readonly mask?: number }
   /**
-   * Lowers the segment size that a TCP handshake announces; `protocol` is required. Hooks prerouting and forward. Without
+   * Lowers the segment size that a TCP handshake announces; `protocol` is required. Hooks prerouting, input and forward. Without
    * `bytes`, it is what fits the routes to both ends, which only forward knows.
    */
   | { readonly kind: "clamp-mss"; readonly bytes?: number }

@@ -28,7 +28,7 @@ const HOOKS_OF: Readonly<Record<PacketAction["kind"], readonly PacketHook[]>> = 
   mark: ["prerouting", "input", "output"],
   "connection-mark": ["prerouting", "input", "forward", "output"],
   "connection-mark-by-mac": ["prerouting"],
-  "clamp-mss": ["prerouting", "forward"],
+  "clamp-mss": ["prerouting", "input", "forward"],
   "restore-mark": ["prerouting", "input", "output"],
   reject: ["input", "forward", "output"],
   drop: ["prerouting", "input", "forward", "output", "postrouting"],

@@ -100,6 +100,17 @@ kernelTest(
         }
       }
 
+      if (probe("nftables") === undefined) {
+        // A client of that LAN has the address of the first host's ingress sandbox.
+        hosts.run(client.namespace, ["ip", "address", "add", "10.0.0.2/32", "dev", "eth0"]);
+        hosts.run(client.namespace, ["ip", "route", "add", "10.0.0.100", "dev", "eth0", "src", "10.0.0.2"]);
+        await ask(client.namespace, "udp", "10.0.0.100", 8080, 1, { patienceMs: 300 });
+        const flowsIn = (namespace: string): string =>
+          hosts.run(namespace, ["conntrack", "-L", "-p", "udp", "--orig-src", "10.0.0.2", "--dport", "8080"]);
+        await until("the host has forwarded the datagram", () => flowsIn(first.host.namespace) !== "");
+        t.is(flowsIn(first.sandbox("ingress")), "", "nobody else sends as the ingress sandbox");
+      }
+
       // The path MTU between the hosts is smaller than their link MTU, and one host has discovered it.
       hosts.run(first.host.namespace, ["ip", "route", "add", second.host.address, "dev", "eth0", "mtu", "1300"]);
       const active = [EndpointState.ENDPOINT_ACTIVE, EndpointState.ENDPOINT_ACTIVE];

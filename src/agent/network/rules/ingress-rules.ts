@@ -13,6 +13,12 @@ export interface IngressRulesInput {
   readonly restrictedPorts?: readonly { readonly protocol: TransportProtocol; readonly port: number }[];
 }
 
+/**
+ * In a namespace with routing rules, the kernel looks up a second route for each IPv4 packet, only to drop those whose
+ * source is the namespace's own. This setting saves that look-up, and {@link ownSources} makes it once for a connection.
+ */
+export const UNCHECKED_SOURCES: Readonly<Record<string, string>> = { "net/ipv4/conf/all/accept_local": "1" };
+
 export function ingressRules(input: IngressRulesInput): PacketRules {
   const snat: PacketRule = {
     key: "mesh/source",
@@ -23,6 +29,12 @@ export function ingressRules(input: IngressRulesInput): PacketRules {
       ...(input.keepClientAddress ? { source: input.gatewaySubnet } : { notSource: `${input.overlayAddress}/32` }),
     },
     action: { kind: "snat", address: input.overlayAddress },
+  };
+  const assured: PacketRule = {
+    key: "mesh/assured",
+    hook: "forward",
+    match: { isAssured: true },
+    action: { kind: "skip" },
   };
   // Only answers may come in from the overlay: a task must not reach the host's side through the mesh.
   const answersOnly: PacketRule = {
@@ -45,7 +57,16 @@ export function ingressRules(input: IngressRulesInput): PacketRules {
     match: { mark: { value: 0 } },
     action: { kind: "skip" },
   };
-  return [snat, answersOnly, unmarked, notBalanced, ...closedToTasks(input)];
+  return [snat, assured, ...ownSources(), answersOnly, unmarked, notBalanced, ...closedToTasks(input)];
+}
+
+/** Nobody else may send as this sandbox, because tasks take its address for that of the proxy or of the node's own clients. */
+function ownSources(): PacketRule[] {
+  const match = { connectionState: ["new", "invalid"], sourceLocal: true, notInInterface: "lo" } as const;
+  return [
+    { key: "mesh/own-source/input", hook: "input", stage: "mark", match, action: { kind: "drop" } },
+    { key: "mesh/own-source/forward", hook: "forward", match, action: { kind: "drop" } },
+  ];
 }
 
 /** Keeps tasks from calling a restricted port at this sandbox's address. IPVS would serve them, since what it balances is not forwarded. */

@@ -8,10 +8,17 @@ import type { PacketRule, RuleFamily } from "../../../../netns/packet-filter/rul
 /** The headers of IP and TCP, without options. */
 const HEADER_BYTES = { ip: 40, ip6: 60 } as const;
 
-/** Returns the rule of the ingress sandbox. With either driver, both halves of a handshake pass its hook. */
-export function meshSegmentRule(overlayMtu: number, family: RuleFamily): PacketRule {
+/**
+ * Returns the rules of the ingress sandbox, which must come first in their chains. IPVS and the proxy take their
+ * requests on input. One rule in prerouting would do, but its chain would cost every packet time.
+ */
+export function meshSegmentRules(overlayMtu: number, family: RuleFamily): PacketRule[] {
   const action = { kind: "clamp-mss", bytes: overlayMtu - HEADER_BYTES[family] } as const;
-  return { key: `mesh/mss/${family}`, family, hook: "prerouting", match: { protocol: "tcp" }, action };
+  const rule = { family, match: { protocol: "tcp" }, action } as const;
+  return [
+    { ...rule, key: `mesh/mss/input/${family}`, hook: "input" },
+    { ...rule, key: `mesh/mss/forward/${family}`, hook: "forward", stage: "filter" },
+  ];
 }
 
 /** Returns the rules of the host, whose uplink may be narrower than the gateway bridge. */

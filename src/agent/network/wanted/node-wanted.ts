@@ -26,6 +26,7 @@ import { taskDetour } from "../direct/direct-plan.js";
 import type { LocalAttachment, LocalTask } from "../local-task.js";
 import type { NetworkFacts } from "../network-facts.js";
 import type { RowTable } from "../rows/row-table.js";
+import { UNCHECKED_SOURCES } from "../rules/ingress-rules.js";
 import {
   ACCEPT_MARKS,
   gatewayReturnRoute,
@@ -63,7 +64,11 @@ export interface NodeNetworkState {
   readonly gatewayAddresses: ReadonlyMap<string, string>;
 }
 
-const INGRESS_SYSCTLS: Readonly<Record<string, string>> = { ...SANDBOX_SYSCTLS, "net/ipv4/ip_forward": "1" };
+const INGRESS_SYSCTLS: Readonly<Record<string, string>> = {
+  ...SANDBOX_SYSCTLS,
+  ...UNCHECKED_SOURCES,
+  "net/ipv4/ip_forward": "1",
+};
 const INGRESS_IPV6: Readonly<Record<string, string>> = { [IPV6_FORWARDING]: "1" };
 
 /**

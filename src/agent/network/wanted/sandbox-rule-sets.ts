@@ -14,7 +14,7 @@ import { ingressRules } from "../rules/ingress-rules.js";
 import { ingressGateways, keepsClientAddress } from "../rules/mesh-return.js";
 import { pairedRules } from "../rules/paired-rules.js";
 import { type LanSource, sandboxRules } from "../rules/sandbox-rules.js";
-import { meshSegmentRule } from "../rules/segment-size.js";
+import { meshSegmentRules } from "../rules/segment-size.js";
 import {
   hasExternalAccess,
   hasGatewayIpv6,
@@ -106,8 +106,8 @@ export function ingressSandboxRules({ state, rows, gatewaySubnet }: SandboxRuleI
       .map(({ protocol, publishedPort }) => ({ protocol: transportProtocol(protocol), port: publishedPort })),
   });
   const mtu = meshMtu(state, rows);
-  const clamp = (family: RuleFamily) => (mtu === undefined ? [] : [meshSegmentRule(mtu, family)]);
-  return [...rules, ...clamp("ip"), ...(state.hasMeshIpv6 ? [...pairedRules(rules), ...clamp("ip6")] : [])];
+  const clamp = (family: RuleFamily) => (mtu === undefined ? [] : meshSegmentRules(mtu, family));
+  return [...clamp("ip"), ...rules, ...(state.hasMeshIpv6 ? [...clamp("ip6"), ...pairedRules(rules)] : [])];
 }
 
 /** Returns a text that changes whenever the rules of the mesh's sandboxes do. */
