@@ -1,7 +1,8 @@
 /**
  * Creates, updates and removes a service on an overlay network of three managers, and then disconnects the leader's host, in turn with tswarm and with
  * Docker Swarm on the same engines. Both get the same requests of the Engine API.
- * Arguments: the number of containers (60) and of runs (3). TEST_ENGINE and TEST_IMAGE_STORE choose the engine.
+ * Arguments: the number of containers (60) and of runs (3). TEST_ENGINE, TEST_IMAGE_STORE and TEST_FIREWALL_BACKEND choose the engine.
+ * On a kernel without IPVS, Docker Swarm sets up its load balancers only with the back end nftables of 29.10 or later.
  */
 import { Cluster } from "../scripts/fabric/cluster.js";
 import { makeImage } from "../scripts/fabric/image.js";
@@ -12,6 +13,7 @@ import { type LossTimes, loseLeader, untilHealthy } from "./containers/leader-lo
 import { type CpuTimes, countCpu, PROGRAMS } from "./containers/program-cpu.js";
 import { type LifeTimes, PARALLELISM, ServiceLife, startAlone } from "./containers/service-life.js";
 import { BESIDE_PEER, SwarmPeer } from "./containers/swarm-peer.js";
+import { engineTitle } from "./engine-title.js";
 import { type Figure, median, printFigures, spread } from "./table.js";
 
 const HOSTS = ["host1", "host2", "host3"];
@@ -44,6 +46,7 @@ try {
   await cluster.engines.load(
     makeImage({ tags: [IMAGE], config: { Cmd: ["sleep", "1000000"], StopSignal: "SIGKILL" } }),
   );
+  console.log(`${engineTitle()}\n`);
   printFigures(await measure());
 } finally {
   process.off("SIGINT", leave);
@@ -83,7 +86,6 @@ async function measure(): Promise<readonly Figure[]> {
     losses.theirs.push(await withoutTswarm(() => loseLeader(cluster, byHost(engines), IMAGE)));
   }
   await untilHealthy(engines[0]!);
-  const { Version } = await engines[0]!.json<{ readonly Version: string }>({ path: "/version" });
   await peer.end();
   for (const client of [...apis, ...engines]) client.close();
 
@@ -108,7 +110,7 @@ async function measure(): Promise<readonly Figure[]> {
   }));
   const ofMachine = cpu.ours.map(({ all }, run) => all / cpu.theirs[run]!.all);
   return [
-    { what: `baseline: ${count} containers by three engines ${Version} alone, s`, value: spread(alone, 2) },
+    { what: `baseline: ${count} containers by three engines alone, s`, value: spread(alone, 2) },
     ...compared({ ours, theirs }, "create", "create until all run", "target ≤ 0.85"),
     { what: "of the engines' time", value: ofAlone.toFixed(2) },
     ...compared({ ours, theirs }, "update", `rolling update, ${PARALLELISM} at a time`, "target ≤ 0.6"),

@@ -14,7 +14,7 @@ const GROUPS = [
   "marking",
   "published-port",
   "routing-mesh",
-  "routing-mesh-release",
+  "counted-mesh",
   "routed-client",
   "native-ipv6",
   "https",

@@ -1,120 +1,104 @@
 /**
- * Compares the routing mesh with Docker's own, on the paths of routing-mesh/mesh.ts. Docker's mesh needs IPVS, so all
- * sides run on Debian's kernel in QEMU, whose clock counts one nanosecond per instruction. Each side gets new hosts.
- * TEST_ENGINE chooses the engine. Usage: routing-mesh.js [SIDE…] [PATH…]
+ * Compares the routing mesh and virtual IPs with Docker's, or with those of the previous release, on the real processor.
+ * All clusters exist at once and take turns, because this clock also counts what else the machine does.
+ * Usage: routing-mesh.js [docker] [release] [ROUNDS]
  */
-import { execFileSync, spawnSync } from "node:child_process";
-import { release } from "node:os";
-import { chosenEngine, enginePath } from "../scripts/fabric/engine-choice.js";
-import { quote } from "../src/agent/shell.js";
-import { inMachine, isInMachine } from "./counting-machine.js";
+import { chosenFirewallBackend } from "../scripts/fabric/engine-choice.js";
+import { PREVIOUS_RELEASE } from "../src/model/nodes/levels.js";
+import { releasedBuild } from "../test/cluster/released-build.js";
+import { engineTitle } from "./engine-title.js";
+import { removeOnSignal } from "./remove-on-signal.js";
 import { ClusterMesh } from "./routing-mesh/cluster-mesh.js";
-import { DataPlaneMesh } from "./routing-mesh/data-plane-mesh.js";
-import { readEngineRules } from "./routing-mesh/engine-rules.js";
-import { LEGEND, medians, ratios, TITLES } from "./routing-mesh/figures.js";
-import { type Mesh, PATHS, type Path, prepareHosts } from "./routing-mesh/mesh.js";
-import { buildTraffic, measure, type Rates, whileStopped } from "./routing-mesh/traffic.js";
+import { LEGEND, medians, quartiles, ratios, TITLES } from "./routing-mesh/figures.js";
+import { prepareHosts } from "./routing-mesh/mesh.js";
+import { buildTraffic, type Call, measure, type Rates, whileStopped } from "./routing-mesh/traffic.js";
 import { type Figure, printFigures } from "./table.js";
 
-/** The clock is nearly exact. The median drops the round that a timer of the kernel has met. */
-const ROUNDS = 3;
-/** "daemons" is a whole tswarm cluster. It checks the figures of "nftables", but is slow, and runs only if named. */
-const SIDES = ["docker", "nftables", "ipvs", "daemons"] as const;
-type Side = (typeof SIDES)[number];
-
-/** The paths of each side, with their targets for streams / round trips / new connections. */
-const TARGETS: Readonly<Record<Side, Partial<Record<Path, string>>>> = {
-  docker: { remote: "", local: "", vip: "", preferring: "" },
-  nftables: {
-    remote: "1",
-    local: "1.15 / 1.25 / 1.2",
-    listed: "0.97 for new connections",
-    vip: "1.21 / 1.39 / 1.43",
-    large: "0.95",
-    preferring: "1.35 / 1.55 / 1.55",
-  },
-  ipvs: { remote: "0.97", large: "0.95" },
-  daemons: { remote: "", local: "", vip: "", preferring: "" },
+const PATHS = ["remote", "local", "vip"] as const;
+type Path = (typeof PATHS)[number];
+const LENGTH = 2;
+const DOCKER_TARGETS: Readonly<Record<Path, string>> = {
+  remote: "1.1",
+  local: "1.27 / 1.27 / 1.34 / 1.30",
+  vip: "1.31 / 1.31 / 1.30 / 1.37",
 };
 
-const words = process.argv.slice(2);
-const sides = chosen(SIDES, SIDES.slice(0, -1));
-const paths = chosen(PATHS, PATHS);
-
-if (isInMachine) await compare();
-else await boot();
-
-function chosen<T extends string>(all: readonly T[], byDefault: readonly T[]): readonly T[] {
-  const named = all.filter((one) => words.includes(one));
-  return named.length > 0 ? named : byDefault;
+interface Side {
+  readonly name: string;
+  readonly mesh: ClusterMesh;
+  /** For this build's rates, relative to those of this side. */
+  readonly targets?: Readonly<Record<Path, string>>;
 }
 
-function refuse(problem: string): never {
-  console.error(`routing-mesh: ${problem}`);
-  process.exit(2);
+const PEERS = {
+  docker: (): Side => ({
+    name: "Docker",
+    mesh: new ClusterMesh(prepareHosts("mdock", PATHS), "docker"),
+    targets: DOCKER_TARGETS,
+  }),
+  release: (): Side => ({
+    name: PREVIOUS_RELEASE,
+    mesh: new ClusterMesh(prepareHosts("mold", PATHS, releasedBuild()), "tswarm"),
+  }),
+};
+type Peer = keyof typeof PEERS;
+
+const { peers, rounds } = readArguments(process.argv.slice(2));
+buildTraffic();
+const sides: Side[] = [];
+const remove = async (): Promise<void> => void (await Promise.all(sides.map(({ mesh }) => mesh.remove())));
+removeOnSignal({ remove });
+try {
+  sides.push({ name: "this build", mesh: new ClusterMesh(prepareHosts("mnew", PATHS), "tswarm") });
+  for (const peer of peers) sides.push(PEERS[peer]());
+  for (const { mesh } of sides) await mesh.begin();
+  const figures: Figure[] = [];
+  for (const path of PATHS) figures.push(...(await compare(path)));
+  console.log(`${engineTitle()}, ${rounds} rounds. ${LEGEND}\n`);
+  printFigures(figures);
+} finally {
+  await remove();
 }
 
-async function boot(): Promise<void> {
-  const known: readonly string[] = [...SIDES, ...PATHS];
-  const unknown = words.find((word) => !known.includes(word));
-  if (unknown) refuse(`no side or path ${unknown}; there are ${known.join(", ")}`);
-  const missing = ["qemu-system-x86_64", "cpio", "gcc"].filter((program) => spawnSync(program, ["--version"]).error);
-  if (missing.length > 0) refuse(`${missing.join(", ")} not found; install qemu-system-x86, cpio, gcc and libc6-dev`);
-  buildTraffic();
-  process.env.TEST_ENGINE ||= "trixie";
-  const before = [
-    `export PATH=${quote(enginePath() ?? "")} TEST_ENGINE=${chosenEngine().release}`,
-    `export ENGINE_RULES=${quote(await readEngineRules())}`,
-    // dockerd gives containerd 15 seconds to start, which is too short to read it from the host's files as well.
-    'cat "$(command -v containerd)" >/dev/null',
-  ];
-  await inMachine("routing-mesh", before.join("; "), "instructions, with daemons", words);
-}
-
-async function compare(): Promise<void> {
-  const engine = execFileSync("dockerd", ["--version"], { encoding: "utf8" }).trim();
-  console.log(`In QEMU, with a nanosecond for each instruction: Linux ${release()}, ${engine}\n${LEGEND}\n`);
-  const results = new Map<Side, ReadonlyMap<Path, readonly Rates[]>>();
-  for (const side of sides) results.set(side, await measureSide(side));
-  const figure = (side: Side, path: Path): Figure | [] => {
-    const rounds = results.get(side)?.get(path);
-    if (!rounds) return [];
-    const isVariant = path === "large" || path === "listed";
-    const docker = side === "docker" ? undefined : results.get("docker")?.get(isVariant ? "remote" : path);
-    const small = isVariant ? results.get(side)?.get("remote") : undefined;
-    const target = TARGETS[side][path];
-    const beside = [
-      docker && `${ratios(rounds, docker)} of Docker's`,
-      small && `${ratios(rounds, small)} of two nodes and one open port`,
-      target && `target ≥ ${target}`,
-    ];
-    return { what: `${TITLES[path]}: ${side}`, value: medians(rounds), beside: beside.filter(Boolean).join("; ") };
-  };
-  printFigures(paths.flatMap((path) => sides.flatMap((side) => figure(side, path))));
-}
-
-async function measureSide(side: Side): Promise<ReadonlyMap<Path, readonly Rates[]>> {
-  const own = paths.filter((path) => path in TARGETS[side]);
-  const results = new Map<Path, readonly Rates[]>();
-  if (own.length === 0) return results;
-  const mesh = meshOf(side, own);
-  try {
-    await mesh.begin();
-    for (const path of own) {
-      const call = await mesh.open(path);
-      const rounds = whileStopped([mesh.cluster], () => measure(call, ROUNDS));
-      results.set(path, rounds);
-      // The machine's console is shown if a later step fails.
-      console.error(`${side}, ${path}: ${medians(rounds)}`);
-    }
-    return results;
-  } finally {
-    await mesh.remove();
+function readArguments(words: readonly string[]): { readonly peers: readonly Peer[]; readonly rounds: number } {
+  const named = (Object.keys(PEERS) as Peer[]).filter((peer) => words.includes(peer));
+  const [count = "51", ...others] = words.filter((word) => !Object.hasOwn(PEERS, word));
+  if (others.length > 0 || !/^[1-9]\d*$/.test(count)) {
+    console.error('routing-mesh: the arguments are the peers "docker" and "release", and the number of rounds');
+    process.exit(2);
   }
+  if (named.length > 0) return { peers: named, rounds: Number(count) };
+  // Docker's other back end needs IPVS. Without it, its ports never answer, and only its log says why.
+  if (chosenFirewallBackend() === "nftables") return { peers: ["docker"], rounds: Number(count) };
+  console.log("To compare with Docker, name 29.10 or later in TEST_ENGINE, and set TEST_FIREWALL_BACKEND=nftables.");
+  return { peers: ["release"], rounds: Number(count) };
 }
 
-function meshOf(side: Side, own: readonly Path[]): Mesh {
-  const cluster = prepareHosts(`m${side.slice(0, 4)}`, own);
-  if (side === "nftables" || side === "ipvs") return new DataPlaneMesh(cluster, side, process.env.ENGINE_RULES!);
-  return new ClusterMesh(cluster, side === "docker" ? side : "tswarm");
+async function compare(path: Path): Promise<readonly Figure[]> {
+  const [ours, ...others] = inTurns(await Promise.all(sides.map(({ mesh }) => mesh.open(path))));
+  return [
+    { what: TITLES[path], value: medians(ours!) },
+    ...sides.slice(1).flatMap(({ name, targets }, index): Figure[] => [
+      { what: `  ${name}`, value: medians(others[index]!) },
+      {
+        what: "  this build, relative to it",
+        value: ratios(ours!, others[index]!),
+        beside: targets && `target ≥ ${targets[path]}`,
+      },
+      { what: "  the quartiles of that ratio", value: quartiles(ours!, others[index]!) },
+    ]),
+  ];
+}
+
+function inTurns(calls: readonly Call[]): readonly (readonly Rates[])[] {
+  const turns = calls.map((call) => ({ call, rates: [] as Rates[] }));
+  const clusters = sides.map(({ mesh }) => mesh.cluster);
+  for (let round = 0; round < rounds; round++) {
+    // A stop for all rounds would outlast the heartbeats, and the managers would give their nodes up.
+    whileStopped(clusters, () => {
+      for (const { call, rates } of round % 2 === 0 ? turns : turns.toReversed())
+        rates.push(...measure(call, 1, LENGTH));
+    });
+  }
+  return turns.map(({ rates }) => rates);
 }

@@ -20,12 +20,12 @@ bash scripts/setup/fetch-package.sh openssh-server usr/sbin/sshd
 bash scripts/setup/fetch-package.sh libwrap0 usr/lib
 command -v ssh >/dev/null || bash scripts/setup/install-packages.sh openssh-client
 
-# The group "routing-mesh" runs Debian 13's engine on Debian's kernel, and compiles its client.
-[[ $# != 0 && " $* " != *" routing-mesh "* ]] || {
+# The group "counted-mesh" runs Debian 13's engine on Debian's kernel, and compiles its client.
+[[ $# != 0 && " $* " != *" counted-mesh "* ]] || {
   bash scripts/setup/install-packages.sh qemu-system-x86 cpio gcc libc6-dev
   bash scripts/setup/fetch-engine.sh trixie
 }
-[[ " $* " != *" routing-mesh-release "* ]] || bash scripts/setup/install-packages.sh gcc libc6-dev
+[[ " $* " != *" routing-mesh "* ]] || bash scripts/setup/install-packages.sh gcc libc6-dev
 
 [[ "${TEST_ENGINE:-bookworm}" =~ ^(bookworm$|/) ]] || bash scripts/setup/fetch-engine.sh "$TEST_ENGINE"
 

@@ -3,8 +3,9 @@ import type { Cluster } from "../../scripts/fabric/cluster.js";
 import { DockerSwarm } from "../../scripts/fabric/docker-swarm.js";
 import { askEngine } from "../../scripts/fabric/engine-api.js";
 import { makeImage } from "../../scripts/fabric/image.js";
+import { optionsFor } from "../../src/model/encryption/network-encryption.js";
 import { localSockets } from "../../src/model/nodes/local-sockets.js";
-import { HOSTS, type Mesh, type Path } from "./mesh.js";
+import { HOSTS, type InnerPath, isInner, type Mesh, type Path } from "./mesh.js";
 import { answeringTasks, type Call, outsideCall, PUBLISHED_PORT, TARGET_PORT } from "./traffic.js";
 
 const [ENTRY, WORKER] = HOSTS;
@@ -15,7 +16,8 @@ export class ClusterMesh implements Mesh {
   readonly cluster: Cluster;
   readonly #isDocker: boolean;
   readonly #swarm: DockerSwarm;
-  #web: readonly string[] | undefined;
+  /** The service that has the port. */
+  #published: string | undefined;
 
   constructor(cluster: Cluster, side: "docker" | "tswarm") {
     this.cluster = cluster;
@@ -44,22 +46,24 @@ export class ClusterMesh implements Mesh {
 
   async #create(path: Path): Promise<Call> {
     if (path === "large") throw new Error("only data planes take the rows of nodes that do not exist");
-    if (path === "vip") return this.#createPair();
-    if (path === "preferring") {
-      // Each further port would slow Docker down.
-      if (this.#web) await this.#docker("service", "rm", "web");
-      const label = this.#isDocker ? [] : ["--label", "tswarm.load-balancer.prefer=same-node"];
-      return outsideCall(this.cluster, ENTRY, await this.#createService("spread", HOSTS, ...PUBLISH, ...label));
-    }
-    this.#web ??= await this.#createService("web", [WORKER], ...PUBLISH);
-    return outsideCall(this.cluster, path === "local" ? WORKER : ENTRY, this.#web);
+    if (isInner(path)) return this.#createPair(path);
+    // Each further port would slow Docker down. And a task that was called through another node still has sockets in
+    // TIME_WAIT with the client's ports, whose timestamps would make some new connections wait.
+    if (this.#published) await this.#docker("service", "rm", this.#published);
+    this.#published = path;
+    const isPreferring = path === "preferring";
+    const label = isPreferring && !this.#isDocker ? ["--label", "tswarm.load-balancer.prefer=same-node"] : [];
+    const tasks = await this.#createService(path, isPreferring ? HOSTS : [WORKER], ...PUBLISH, ...label);
+    return outsideCall(this.cluster, path === "local" ? WORKER : ENTRY, tasks);
   }
 
-  async #createPair(): Promise<Call> {
-    await this.#docker("network", "create", "--driver", "overlay", "shop");
-    const [client] = await this.#createService("caller", [ENTRY], "--network", "shop");
-    const tasks = await this.#createService("api", [WORKER], "--network", "shop");
-    const prefix = await this.#docker("service", "inspect", "-f", "{{(index .Endpoint.VirtualIPs 0).Addr}}", "api");
+  async #createPair(path: InnerPath): Promise<Call> {
+    const options = Object.entries(path === "vip" ? {} : optionsFor(path)).map((option) => `--opt=${option.join("=")}`);
+    await this.#docker("network", "create", "--driver", "overlay", ...options, path);
+    const api = `${path}-api`;
+    const [client] = await this.#createService(`${path}-caller`, [ENTRY], "--network", path);
+    const tasks = await this.#createService(api, [WORKER], "--network", path);
+    const prefix = await this.#docker("service", "inspect", "-f", "{{(index .Endpoint.VirtualIPs 0).Addr}}", api);
     return { client: client!, address: prefix.split("/")[0]!, port: TARGET_PORT, tasks };
   }
 

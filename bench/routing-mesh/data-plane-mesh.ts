@@ -9,11 +9,12 @@ import type { DataPlaneChange } from "../../src/agent/network/data-plane/data-pl
 import { MeshHost } from "../../test/agent/mesh/mesh-hosts.js";
 import { update } from "../../test/agent/network/rows.js";
 import { writeEngineRules } from "./engine-rules.js";
-import { HOSTS, type Mesh, type Path } from "./mesh.js";
-import { endpointsOf, gatewayAddress, type Layout, layoutOf, NETWORKS, type Service } from "./rows.js";
+import { HOSTS, isInner, type Mesh, type Path } from "./mesh.js";
+import { endpointsOf, gatewayAddress, type Layout, layoutOf, networksOf, type Service } from "./rows.js";
 import { type Call, outsideCall, TARGET_PORT } from "./traffic.js";
 
 const LOOK_INTERVAL_MS = 3_600_000;
+const KEYS = [1, 2, 3].map((lamportTime) => ({ lamportTime, key: Buffer.alloc(16, lamportTime) }));
 
 export class DataPlaneMesh implements Mesh {
   readonly cluster: Cluster;
@@ -39,17 +40,26 @@ export class DataPlaneMesh implements Mesh {
     for (const [index, host] of this.#hosts.entries()) {
       await host.ready();
       const ingress = { networkId: "ingress", addressPrefix: `${gatewayAddress(index)}/24` };
-      await host.change({ kind: "networks", networks: NETWORKS }, { kind: "ingress", ingress }, { kind: "restored" });
+      await host.change(
+        { kind: "network-keys", distributed: KEYS },
+        { kind: "networks", networks: networksOf(this.#layout) },
+        { kind: "ingress", ingress },
+        { kind: "restored" },
+      );
     }
   }
 
   async open(path: Path): Promise<Call> {
-    const nodes = this.#hosts.map(({ nodeId, host }) => ({ nodeId, tunnelAddress: host.address }));
+    const nodes = this.#hosts.map(({ nodeId, host, facts }) => ({
+      nodeId,
+      tunnelAddress: host.address,
+      wireguardKey: Buffer.from(facts.wireguardKey ?? "", "base64"),
+    }));
     const layout = layoutOf(path, nodes);
     await this.#apply(layout);
     const called = layout.services.at(-1)!;
     const tasks = this.#namespacesOf(called);
-    if (path !== "vip") return outsideCall(this.cluster, HOSTS[path === "local" ? 1 : 0], tasks);
+    if (!isInner(path)) return outsideCall(this.cluster, HOSTS[path === "local" ? 1 : 0], tasks);
     const [client] = this.#namespacesOf(layout.services[0]!);
     return { client: client!, address: called.row.virtualAddress, port: TARGET_PORT, tasks };
   }
@@ -66,6 +76,8 @@ export class DataPlaneMesh implements Mesh {
       services: layout.services.map(({ row }) => row),
       endpoints: endpointsOf(layout),
     });
+    const networks = networksOf(layout);
+    const networkIds = networksOf(this.#layout).flatMap((one) => (networks.includes(one) ? [] : one.id));
     for (const host of this.#hosts) {
       const tasksOf = ({ services }: Layout) =>
         services.flatMap(({ tasks }) => tasks.flatMap(({ node, task }) => (node.nodeId === host.nodeId ? task : [])));
@@ -73,6 +85,8 @@ export class DataPlaneMesh implements Mesh {
       const gone = tasksOf(this.#layout).filter((task) => !wanted.some(({ id }) => id === task.id));
       await host.change(
         ...gone.map(({ id }): DataPlaneChange => ({ kind: "task-gone", taskId: id })),
+        { kind: "networks-gone", networkIds },
+        { kind: "networks", networks },
         ...wanted.map((task): DataPlaneChange => ({ kind: "task", task })),
         { kind: "rows", update: rows },
       );

@@ -1,5 +1,6 @@
 /** The paths that are measured, and what every side provides for them. */
 import { Cluster } from "../../scripts/fabric/cluster.js";
+import type { Encryption } from "../../src/model/encryption/network-encryption.js";
 import type { Call } from "./traffic.js";
 
 /**
@@ -10,9 +11,17 @@ import type { Call } from "./traffic.js";
  * - vip: a task on the first host calls the virtual IP of one on the second
  * - large: as remote, with the rules of 50 nodes and 30 ports
  * - preferring: as remote, but each of three hosts has a task, and the service prefers the called node
+ * - ipsec, wireguard: as vip, on a network with that encryption
  */
-export const PATHS = ["remote", "local", "listed", "vip", "large", "preferring"] as const;
+export const PATHS = ["remote", "local", "listed", "vip", "large", "preferring", "ipsec", "wireguard"] as const;
 export type Path = (typeof PATHS)[number];
+
+/** The paths from one task to another. Each has a network of its own, which is named after it. */
+export type InnerPath = "vip" | Encryption;
+
+export function isInner(path: Path): path is InnerPath {
+  return path === "vip" || path === "ipsec" || path === "wireguard";
+}
 
 export const HOSTS = ["host1", "host2", "host3"] as const;
 const LIMIT_MS = 600_000;

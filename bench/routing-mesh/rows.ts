@@ -4,13 +4,15 @@ import type { Endpoint, ServiceRow } from "../../src/agent/cluster-view.js";
 import type { LocalTask } from "../../src/agent/network/local-task.js";
 import type { NetworkFacts } from "../../src/agent/network/network-facts.js";
 import { EndpointKind, EndpointState } from "../../src/api/generated/tswarm/v1/link.js";
+import { ENCRYPTIONS } from "../../src/model/encryption/network-encryption.js";
 import { endpoint, serviceRow } from "../../test/agent/network/rows.js";
-import type { Path } from "./mesh.js";
+import { type InnerPath, isInner, type Path } from "./mesh.js";
 import { PUBLISHED_PORT, TARGET_PORT } from "./traffic.js";
 
 export interface Node {
   readonly nodeId: string;
   readonly tunnelAddress: string;
+  readonly wireguardKey?: Buffer;
 }
 
 export interface Service {
@@ -26,9 +28,9 @@ export interface Layout {
 
 const LARGE = { nodes: 50, ports: 30 };
 const LISTED_PREFIXES = 10_000;
-const BASES = { ingress: "10.0.0", shop: "10.0.1" };
+const BASES = { ingress: "10.0.0", vip: "10.0.1", ipsec: "10.0.2", wireguard: "10.0.3" };
 
-export const NETWORKS: readonly NetworkFacts[] = Object.entries(BASES).map(([id, base], index) => ({
+const NETWORKS: readonly NetworkFacts[] = Object.entries(BASES).map(([id, base], index) => ({
   id,
   name: id,
   vni: 4096 + index,
@@ -36,7 +38,12 @@ export const NETWORKS: readonly NetworkFacts[] = Object.entries(BASES).map(([id,
   gatewayPrefix: `${base}.1/24`,
   internal: false,
   ingress: id === "ingress",
+  encryption: ENCRYPTIONS.find((encryption) => encryption === id),
 }));
+
+export function networksOf({ services }: Layout): readonly NetworkFacts[] {
+  return NETWORKS.filter(({ id, ingress }) => ingress || services.some(({ row }) => row.networkId === id));
+}
 
 export function gatewayAddress(nodeNumber: number): string {
   return `${BASES.ingress}.${2 + nodeNumber}`;
@@ -47,7 +54,10 @@ export function layoutOf(path: Path, real: readonly Node[]): Layout {
   const nodes = real.slice(0, 2);
   const [entry, worker] = nodes as [Node, Node];
   const web = service("web", 60, [worker], PUBLISHED_PORT);
-  if (path === "vip") return { nodes, services: [service("caller", 60, [entry]), service("api", 62, [worker])] };
+  if (isInner(path)) {
+    const services = [service(`${path}-caller`, 60, [entry], path), service(`${path}-api`, 62, [worker], path)];
+    return { nodes, services };
+  }
   if (path === "preferring") {
     const { row, tasks } = service("spread", 62, real, PUBLISHED_PORT);
     const preferring = { ...row, prefersSameNode: true };
@@ -97,11 +107,12 @@ export function endpointsOf({ nodes, services }: Layout): readonly Endpoint[] {
 }
 
 /**
- * A service with a task on each of the nodes: on the ingress network if it publishes a port, else on the other.
+ * A service with a task on each of the nodes.
  * @param lastByte that of its virtual IP, which the addresses of the tasks follow
+ * @param access the port that it publishes, or its network
  */
-function service(name: string, lastByte: number, nodes: readonly Node[], publishedPort?: number): Service {
-  const networkId = publishedPort ? "ingress" : "shop";
+function service(name: string, lastByte: number, nodes: readonly Node[], access: number | InnerPath): Service {
+  const [networkId, publishedPort] = typeof access === "number" ? (["ingress", access] as const) : [access];
   const address = (offset: number) => `${BASES[networkId]}.${lastByte + offset}`;
   const ports = publishedPort ? [{ protocol: "tcp" as const, targetPort: TARGET_PORT, publishedPort, name: "" }] : [];
   const task = (slot: number): LocalTask => ({

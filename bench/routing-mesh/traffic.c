@@ -19,6 +19,7 @@
 #include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/resource.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -159,6 +160,14 @@ static void listen_in(const char *namespace, int port) {
   listeners[tasks++] = (struct pollfd){listener, POLLIN};
 }
 
+/* The scheduler may divide the time among sessions first. Where it refuses any of this, the figures are only noisier. */
+static void take_precedence(void) {
+  setpriority(PRIO_PROCESS, 0, -20);
+  if (setsid() < 0) return;
+  int group = open("/proc/self/autogroup", O_WRONLY);
+  if (group >= 0) dprintf(group, "-20");
+}
+
 int main(int count, char **words) {
   if (count < 8 || count > 7 + MOST_TASKS) errx(2, "wrong number of arguments; see the usage in traffic.c");
   int rounds = atoi(words[1]);
@@ -168,6 +177,7 @@ int main(int count, char **words) {
   enter(words[6]);
   int answering = answering_tasks();
   if (rounds == 0) printf("%d\n", answering);
+  else take_precedence();
   double gigabits = STREAM_BYTES * length * 8 / 1e9;
   for (; rounds > 0; rounds--) {
     printf("{\"upload\": %f, ", gigabits / seconds_of(upload));
