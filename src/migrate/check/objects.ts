@@ -26,6 +26,7 @@ import { networkLimits } from "../../model/docker/docker-limits.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import { DEFAULT_DATA_PATH_PORT } from "../../model/network/data-path.js";
 import { predefinedNetwork } from "../../model/network/node-local-networks.js";
+import { isOldIngress } from "../../model/network/old-ingress.js";
 import { isDockerManager } from "../../model/nodes/node-role.js";
 import { serviceNetworks } from "../../model/service-spec.js";
 import { IGNORED_BY_DOCKER } from "../../model/stacks/ignored-by-docker.js";
@@ -90,6 +91,11 @@ function ofNode(node: Node): readonly Remark[] {
 function ofNetwork(network: Network): readonly Remark[] {
   const { spec, ipam } = network;
   if (!spec || predefinedNetwork(network)) return [];
+  if (isOldIngress(spec)) {
+    const text =
+      "tswarm cannot use an ingress network of Docker before 17.05; remove the network, and create it again with --ingress";
+    return [refusal("network ingress", text)];
+  }
   // What Docker has allocated counts, not how it was asked for.
   const configs = ipam?.configs.length ? ipam.configs : (spec.ipam?.configs ?? []);
   const error = failureOf(() => checkNetworkSpec({ ...spec, ipam: { driver: spec.ipam?.driver, configs } }, true));

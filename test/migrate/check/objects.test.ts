@@ -37,6 +37,11 @@ const CASES: readonly (readonly [string, Survey, RegExp])[] = [
     /^refusal network lan: it uses ipvlan settings outside of a configuration/,
   ],
   [
+    "an ingress network that only its label marks",
+    withObjects({ networks: [network("ingress", "overlay", {}, { "com.docker.swarm.internal": "true" })] }),
+    /^refusal network ingress: .*create it again with --ingress/,
+  ],
+  [
     "two subnets",
     withObjects({ networks: [network("wide", "overlay", subnets("10.1.0.0/24", "10.2.0.0/24"))] }),
     /^refusal network wide: .*only one IPv4 subnet/,

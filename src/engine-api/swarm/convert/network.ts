@@ -4,6 +4,7 @@ import { Driver, IPAMConfig, IPAMOptions } from "../../../api/generated/docker/s
 import type { NetworkAddressUse_Subnet as SubnetUse } from "../../../api/generated/tswarm/v1/address_use.js";
 import { withoutDnsMark } from "../../../model/network/internal-dns.js";
 import { networkDriver } from "../../../model/network/node-local-networks.js";
+import { isOldIngress } from "../../../model/network/old-ingress.js";
 import { ApiError } from "../../route.js";
 import { asObject, listOf, objectCodec, pathOf, valueAt } from "./codec.js";
 import { driver } from "./mount.js";
@@ -122,11 +123,16 @@ export function networkFromJson(json: unknown, version: number): NetworkSpec {
   if (version >= 48 && valueAt(object, "EnableIPv4") === false) {
     throw new ApiError(400, "IPv4 cannot be disabled in a Swarm scoped network");
   }
+  const ingress = spec.ingress || isOldIngress(spec);
+  if (ingress && name !== "overlay") {
+    throw new ApiError(403, "the ingress network needs the driver overlay; add --driver overlay");
+  }
   const ipam = valueAt(object, "IPAM");
   const configFrom = valueAt(object, "ConfigFrom");
   const source = configFrom === undefined ? undefined : valueAt(asObject(configFrom, "ConfigFrom"), "Network");
   return {
     ...spec,
+    ingress,
     driverConfig: { name: name || "overlay", options },
     ipam: ipam === undefined ? undefined : ipamOf(createdIpam.decode(ipam, version, "IPAM")),
     configFrom:
