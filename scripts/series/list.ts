@@ -84,6 +84,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "cluster/vpn",
     "daemon/copied-machine",
     "deployments/*",
+    "engine-api/network-changes",
     "guides/*",
     "https/*",
     "interop/*",
