@@ -93,10 +93,7 @@ export function checksOnHosts(tag: string): (title: string, body: (scene: Scene)
     cluster,
     one: userOn(t, cluster, "host1"),
     two: userOn(t, cluster, "host2"),
-    answers: async (call, target, ...patterns) => {
-      await untilAnswered(cluster, call, target, ...patterns);
-      t.pass();
-    },
+    answers: (call, target, ...patterns) => t.notThrowsAsync(untilAnswered(cluster, call, target, ...patterns)),
   });
   return (title, body) => test.serial(title, (t) => withHosts(t, (cluster) => body(sceneOf(t, cluster))));
 }
