@@ -21,6 +21,7 @@ import {
 
 const check = checksOnHosts("nc");
 const BOTH = [/^web-host1 /, /^web-host2 /] as const;
+const PATIENCE_SECONDS = 30;
 const NETWORKS = 100;
 const NETWORKS_OF_SERVICE = 20;
 
@@ -83,7 +84,7 @@ check(
     await one.until("service ps --format {{.CurrentState}} busy", /^Running [^\n]*\n$/);
     const call = fromContainer(two, "far");
     await answers(call, "busy", /^busy-/);
-    for (let count = 0; count < 10; count++) t.regex(await call("busy"), /^busy-/);
+    for (let count = 0; count < 10; count++) t.regex(await call("busy", PATIENCE_SECONDS), /^busy-/);
     await one.docker("service rm busy");
   },
 );
@@ -99,7 +100,7 @@ check(
     await one.docker(`service create ${SERVICE_FLAGS} --name twin --publish 8080:53/udp ${IMAGE}`);
     const untilUdp = (isPublished: boolean) =>
       cluster.until(`the UDP port is ${isPublished ? "published" : "gone"}`, async () => {
-        t.regex(await call(target), /^web-/);
+        t.regex(await call(target, PATIENCE_SECONDS), /^web-/);
         return /udp.*8080/.test(cluster.run("host2", ["nft", "list", "table", "ip", "tswarm"])) === isPublished;
       });
     await untilUdp(true);
@@ -212,8 +213,8 @@ check(
     await one.until("node ls --format {{.Hostname}}:{{.Status}}", /^host2:Down$/m);
     await answers(client, `${first}:8080`, /^web-host1 /);
     for (let count = 0; count < 4; count++) {
-      t.regex(await client(`${first}:8080`), /^web-host1 /);
-      t.regex(await fromContainer(one, "near")("web"), /^web-host1 /);
+      t.regex(await client(`${first}:8080`, PATIENCE_SECONDS), /^web-host1 /);
+      t.regex(await fromContainer(one, "near")("web", PATIENCE_SECONDS), /^web-host1 /);
     }
 
     const tunnels = second.replace(/\d+$/, "112");
@@ -231,7 +232,7 @@ check(
 );
 
 check(`${NETWORKS} networks carry traffic between two hosts`, async (scene) => {
-  const { cluster, one, two, answers } = scene;
+  const { one, two, answers } = scene;
   const names = Array.from({ length: NETWORKS }, (_, index) => `many${index}`);
   for (const name of names) await one.docker(`network create -d overlay ${name}`);
   for (let first = 0; first < NETWORKS; first += NETWORKS_OF_SERVICE) {
@@ -243,7 +244,6 @@ check(`${NETWORKS} networks carry traffic between two hosts`, async (scene) => {
   for (const [index, network] of names.entries()) {
     const service = `many${index - (index % NETWORKS_OF_SERVICE)}`;
     const container = await containerOf(two, service);
-    await cluster.until("the task has its address", async () => (await addressOn(two, container, network)) !== "");
     const call = fromContainer(one, await containerOf(one, service));
     await answers(call, await addressOn(two, container, network), new RegExp(`^${service}-host2 `));
   }

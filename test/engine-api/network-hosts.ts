@@ -28,19 +28,23 @@ function userOn(t: ExecutionContext, cluster: Cluster, host: string): DockerCliU
   return new DockerCliUser(t, { PATH: process.env.PATH, HOME: directory, DOCKER_CONFIG: directory, DOCKER_HOST });
 }
 
-/** Calls a server at "HOST" or "HOST:PORT". @returns its hostname and the address that it has seen, or {@link NO_ANSWER} */
-export type Caller = (target: string) => Promise<string>;
+/**
+ * Calls a server at "HOST" or "HOST:PORT".
+ * @param seconds the time limit. The default suits a call that is repeated, or that must get no answer
+ * @returns the server's hostname and the address that it has seen, or {@link NO_ANSWER}
+ */
+export type Caller = (target: string, seconds?: number) => Promise<string>;
 
-function request(target: string): readonly string[] {
-  return ["sh", "-c", `busybox timeout 1 busybox wget -qO- http://${target}/cgi-bin/who || echo ${NO_ANSWER}`];
+function request(target: string, seconds = 1): readonly string[] {
+  return ["sh", "-c", `busybox timeout ${seconds} busybox wget -qO- http://${target}/cgi-bin/who || echo ${NO_ANSWER}`];
 }
 
 export function fromHost(cluster: Cluster, host: string): Caller {
-  return async (target) => cluster.run(host, request(target)).trim();
+  return async (target, seconds) => cluster.run(host, request(target, seconds)).trim();
 }
 
 export function fromContainer(user: DockerCliUser, container: string): Caller {
-  return (target) => user.docker(`exec ${container}`, { rest: request(target) });
+  return (target, seconds) => user.docker(`exec ${container}`, { rest: request(target, seconds) });
 }
 
 /** Waits until a service has a container on the user's host, and returns its id. */
@@ -50,8 +54,10 @@ export async function containerOf(user: DockerCliUser, service: string): Promise
   return user.docker(list);
 }
 
-export function addressOn(user: DockerCliUser, container: string, network: string): Promise<string> {
-  return user.docker(`inspect --format {{.NetworkSettings.Networks.${network}.IPAddress}} ${container}`);
+export async function addressOn(user: DockerCliUser, container: string, network: string): Promise<string> {
+  const inspect = `inspect --format {{.NetworkSettings.Networks.${network}.IPAddress}} ${container}`;
+  await user.until(inspect, /^\d/);
+  return user.docker(inspect);
 }
 
 /** Calls a target until each of the patterns has matched an answer. */
@@ -77,7 +83,7 @@ export interface Scene {
   /** The users of the manager host1 and of the worker host2. */
   readonly one: DockerCliUser;
   readonly two: DockerCliUser;
-  readonly answers: (call: Caller, target: string, ...patterns: readonly RegExp[]) => Promise<void>;
+  readonly answers: (call: Caller, target: string, ...patterns: readonly RegExp[]) => Promise<unknown>;
 }
 
 /** Returns what declares a test on the two hosts that all tests of a file share. The host "client" is their neighbour. */

@@ -52,6 +52,7 @@ check("tasks and containers reach each other on both hosts, and are seen as them
 check("a task and a container have the addresses that docker shows, and the MTU of their network", async (scene) => {
   const { t, one } = scene;
   const task = await containerOf(one, "solo");
+  const address = await addressOn(one, task, "shop");
   const format = "{{with.NetworkSettings.Networks.shop}}{{.MacAddress}},{{.IPAddress}}/{{.IPPrefixLen}}{{end}}";
   for (const container of ["near", task]) {
     const [mac, prefix] = (await one.docker(`inspect --format ${format} ${container}`)).split(",");
@@ -62,7 +63,7 @@ check("a task and a container have the addresses that docker shows, and the MTU 
   }
   const ofTask = "{{range .NetworksAttachments}}{{index .Addresses 0}}{{end}}";
   const prefix = await one.docker(`inspect ${await one.docker("service ps -q solo")}`, { rest: ["--format", ofTask] });
-  t.is(prefix, `${await addressOn(one, task, "shop")}/22`);
+  t.is(prefix, `${address}/22`);
 });
 
 check("a published port answers its own host, and everything on that host that has a way out", async (scene) => {
