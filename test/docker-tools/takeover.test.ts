@@ -186,6 +186,7 @@ test.serial("a takeover keeps the images and every commit, and the next up resta
 test.serial("a task does not start beside its old container", async (t) => {
   await cluster.controlMeanwhile(["service", "scale", "shop_app=0"]);
   await dockerOf(t).until("ps -q --filter name=shop_app", /^$/);
+  await dockerOf(t).until("inspect -f {{.NetworkSettings.Networks}} shop-app-1", /^(?!.*tswarm-runs)map/);
   await dockerOf(t).docker("start shop-app-1");
   await cluster.controlMeanwhile(["service", "scale", "--detach", "shop_app=1"]);
   const tasks = () => cluster.controlMeanwhile(["service", "ps", "--no-trunc", "shop_app"]);

@@ -9,7 +9,7 @@ import { MEANING_LABEL } from "../../src/model/stacks/compose-meaning.js";
 
 const { RUNNING, STARTING, FAILED, SHUTDOWN, REMOVE } = TaskState;
 const DB = { project: "shop", service: "db", name: "shop-db-1" };
-const old = { ...DB, id: "0123456789abcdef", isRunning: false, isPlaceholder: false };
+const old = { ...DB, id: "0123456789abcdef", isRunning: false, isPlaceholder: false, isBlocked: false };
 const TEMPORARY = "0123456789ab_shop-db-1";
 const placeholder = (name: string) => ({ ...old, id: name, name, isPlaceholder: true });
 
@@ -33,6 +33,24 @@ for (const [title, one, containers, known, create, remove] of [
     const plan = planPlaceholders(deployedServices([one]), containers, new Set(known));
     const names = [plan.create, plan.remove].map((list) => list.map(({ name }) => name));
     t.deepEqual(names, [[...create], [...remove]]);
+  });
+}
+
+const blocked = { ...old, isBlocked: true };
+const second = { ...old, id: "2", name: "shop-db-2" };
+for (const [title, one, containers, known, block, allow] of [
+  ["each replica is blocked", task(RUNNING), [old, second], [], [DB.name, second.name], []],
+  ["also beside an earlier placeholder", task(RUNNING), [old, placeholder(TEMPORARY)], ["shop/db"], [DB.name], []],
+  ["one that is blocked stays so", task(FAILED, SHUTDOWN), [blocked], ["shop/db"], [], []],
+  ["one that runs is left alone", task(RUNNING), [{ ...old, isRunning: true }], [], [], []],
+  ["so is one of another service", task(RUNNING, RUNNING, "web"), [old], ["shop/db"], [], []],
+  ["so is one that another node has blocked", task(RUNNING, RUNNING, "web"), [blocked], [], [], []],
+  ["they can start after down", task(SHUTDOWN, REMOVE), [blocked, second], ["shop/db"], [], [DB.name]],
+] as const) {
+  test(`old containers: ${title}`, (t) => {
+    const plan = planPlaceholders(deployedServices([one]), containers, new Set(known));
+    const names = [plan.block, plan.allow].map((list) => list.map(({ name }) => name));
+    t.deepEqual(names, [[...block], [...allow]]);
   });
 }
 

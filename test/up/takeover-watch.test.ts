@@ -13,14 +13,8 @@ import { IS_SOAK } from "../soak.js";
 
 const withCluster = sharedCluster("tw", { hosts: ["host1"], engines: {}, timeoutMs: 180_000 });
 
-/** Takes a container over with tasks that run the script. @returns what tsctl has said, once the container is back */
-async function undoneTakeover(
-  t: ExecutionContext,
-  cluster: Cluster,
-  name: string,
-  script: string,
-  meanwhile?: (up: Running) => Promise<void>,
-): Promise<string> {
+/** Starts a container as Compose does, and writes a file whose tasks run the script. */
+async function composeProject(t: ExecutionContext, cluster: Cluster, name: string, script: string) {
   await cluster.engines.load(makeImage({ tags: ["app:1"] }));
   const user = new DockerCliUser(t, cluster.engines.clientEnvironment("host1"));
   const labels = [`project=${name}`, "service=web", "oneoff=False", "config-hash=1", "container-number=1"];
@@ -35,6 +29,18 @@ async function undoneTakeover(
   };
   const file = join(cluster.directory, "compose.yaml");
   writeFileSync(file, JSON.stringify({ name, services: { web } }));
+  return { user, file };
+}
+
+/** Takes a container over with tasks that run the script. @returns what tsctl has said, once the container is back */
+async function undoneTakeover(
+  t: ExecutionContext,
+  cluster: Cluster,
+  name: string,
+  script: string,
+  meanwhile?: (up: Running) => Promise<void>,
+): Promise<string> {
+  const { user, file } = await composeProject(t, cluster, name, script);
   const up = start(["-s", cluster.socket, "up", "--take-over", "-f", file]);
   await meanwhile?.(up);
   const { status, stderr } = await up.outcome;
@@ -57,6 +63,24 @@ test.serial("Ctrl-C restores the container while the tasks are watched", (t) =>
     await undoneTakeover(t, cluster, "stop", "sleep 1000", (up) =>
       up.untilError("watching the tasks for 15 s").then(() => up.signal("SIGINT")),
     );
+  }),
+);
+
+// Compose 5.6 and later do not see the placeholder, and start the old container as `docker start` does.
+test.serial("the old container cannot start while its service is deployed", (t) =>
+  withCluster(t, async (cluster) => {
+    const { user, file } = await composeProject(t, cluster, "shop", "sleep 1000");
+    const { status, stderr } = await start(["-s", cluster.socket, "up", "--take-over", "--verify", "0s", "-f", file])
+      .outcome;
+    t.is(status, 0, stderr);
+    const networks = "inspect -f {{.NetworkSettings.Networks}} shop";
+    await user.until(networks, /tswarm/);
+    for (const verb of ["start", "restart", "start"]) await user.fails(`${verb} shop`, /use-tsctl-or-run-tsctl-down/);
+    cluster.control(["down", "-f", file]);
+    await user.until(networks, /^map\[none:\w+\]$/m);
+    await user.docker("start shop");
+    t.is(await user.docker("inspect -f {{.State.Running}} shop"), "true");
+    await user.docker("rm -f shop");
   }),
 );
 

@@ -1,4 +1,4 @@
-/** Reads the containers that `docker compose` has made. All functions throw EngineError. */
+/** Reads the containers that `docker compose` has made, and keeps them from starting. All functions throw EngineError. */
 import type { BridgeNetwork, ProjectContainer } from "../../api/generated/tswarm/v1/compose_projects.js";
 import { TASK_LABEL } from "../../model/labels/spec-labels.js";
 import type { EngineClient } from "./engine-client.js";
@@ -7,6 +7,11 @@ import { ignoreGone } from "./engine-error.js";
 const COMPOSE = "com.docker.compose";
 /** Marks a container that only keeps Compose from starting a service. Its value is the id of the node. */
 export const PLACEHOLDER_LABEL = "com.tswarm.placeholder";
+/**
+ * A network that does not exist. The engine lets a stopped container join any name, as it may be that of a swarm's
+ * network, and quotes the name when the start fails. Containers store it, so it must not change.
+ */
+export const BLOCKING_NETWORK = "tswarm-runs-this-service-now--use-tsctl-or-run-tsctl-down-first";
 
 export type ListedContainer = Pick<
   ProjectContainer,
@@ -31,7 +36,7 @@ interface ListedNetwork {
 export interface ContainerDetails {
   /** The id of the image. */
   readonly Image: string;
-  readonly State: { readonly Health?: { readonly Status: string } };
+  readonly State: { readonly Status: string; readonly Health?: { readonly Status: string } };
   readonly Config: {
     readonly Hostname: string;
     readonly Image: string;
@@ -39,6 +44,7 @@ export interface ContainerDetails {
     readonly StopTimeout?: number;
   };
   readonly HostConfig: { readonly RestartPolicy: { readonly Name: string; readonly MaximumRetryCount: number } };
+  readonly NetworkSettings: { readonly Networks: Readonly<Record<string, object>> | null };
   readonly Mounts:
     | readonly {
         readonly Type: string;
@@ -59,6 +65,27 @@ export async function listContainers(client: EngineClient, project: string): Pro
 
 export function inspectContainer(client: EngineClient, id: string): Promise<ContainerDetails | undefined> {
   return client.json<ContainerDetails>({ path: `/containers/${id}/json` }).catch(ignoreGone);
+}
+
+/** Makes each start of a stopped container fail. A container that has started or is being removed stays as it is. */
+export async function blockStart(client: EngineClient, id: string): Promise<void> {
+  try {
+    await client.json({ method: "POST", path: `/networks/${BLOCKING_NETWORK}/connect`, body: { Container: id } });
+  } catch (error) {
+    const state = (await inspectContainer(client, id))?.State.Status;
+    if (state === "exited" || state === "created") throw error;
+  }
+}
+
+/** Undoes {@link blockStart}, if that was called. */
+export async function allowStart(client: EngineClient, id: string): Promise<void> {
+  const body = { Container: id, Force: true };
+  try {
+    await client.json({ method: "POST", path: `/networks/${BLOCKING_NETWORK}/disconnect`, body });
+  } catch (error) {
+    // No status of its own tells that the container was not connected.
+    if ((await inspectContainer(client, id))?.NetworkSettings.Networks?.[BLOCKING_NETWORK]) throw error;
+  }
 }
 
 /** Lists the running containers on the networks that Compose has made for a project. */

@@ -1,11 +1,13 @@
 /**
- * Plans the placeholders that make `docker compose up` fail for a service that is deployed. The module is pure.
+ * Plans what makes `docker compose up` fail for a service that is deployed. The module is pure.
  *
- * A placeholder is a container that cannot start. It has Compose's labels except `config-hash`, so `ps` and `down` do
- * not see it. Each of the three ways in which `up` gets a running container meets it:
- * - To start the old container, Compose starts all that have these labels, the newest first, and ends at an error.
- * - To recreate the old container, Compose needs the temporary name ID_NAME, which the placeholder has.
- * - Once the old container is removed, Compose needs NAME, which the placeholder then has.
+ * Compose has three ways to a running container:
+ * - It starts the old container, so that one is blocked.
+ * - To recreate the old container, it needs the temporary name ID_NAME, which a placeholder has.
+ * - Once the old container is removed, it needs NAME, which the placeholder then has.
+ *
+ * A placeholder is a container that cannot start. It has Compose's labels except `config-hash`, with which `up` would
+ * remove it as a surplus replica, and `down` too. Before 5.6, Compose tries to start it nevertheless.
  */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
@@ -25,12 +27,16 @@ export interface ComposeContainer extends ComposeName {
   readonly id: string;
   readonly isRunning: boolean;
   readonly isPlaceholder: boolean;
+  /** Whether it is an old container that was made unable to start. */
+  readonly isBlocked: boolean;
 }
 
 export interface PlaceholderPlan {
   /** They come first, so that no service is left without one. */
   readonly create: readonly ComposeName[];
   readonly remove: readonly ComposeContainer[];
+  readonly block: readonly ComposeContainer[];
+  readonly allow: readonly ComposeContainer[];
   /** The keys of the services that Compose has ever run on this node. */
   readonly known: ReadonlySet<string>;
 }
@@ -71,7 +77,11 @@ export function planPlaceholders(
   });
   const present = containers.filter(({ isPlaceholder }) => isPlaceholder);
   const isIn = (list: readonly ComposeName[], one: ComposeName): boolean => list.some(({ name }) => name === one.name);
+  const deployedKeys = new Set(deployed.map(keyOf));
+  const old = containers.filter((one) => !one.isPlaceholder && known.has(keyOf(one)));
   return {
+    block: old.filter((one) => deployedKeys.has(keyOf(one)) && !one.isBlocked && !one.isRunning),
+    allow: old.filter((one) => !deployedKeys.has(keyOf(one)) && one.isBlocked),
     create: wanted.filter((one) => !isIn(present, one)),
     remove: present.filter((one) => !isIn(wanted, one)),
     known,

@@ -1,7 +1,12 @@
 /** Lists, creates and removes the placeholders of placeholder-plan.ts. All functions throw EngineError. */
 import { TASK_LABEL } from "../../model/labels/spec-labels.js";
 import { PROJECT_LABEL, SERVICE_LABEL } from "../../model/stacks/compose-labels.js";
-import { PLACEHOLDER_LABEL } from "../engine/compose-containers.js";
+import {
+  allowStart,
+  BLOCKING_NETWORK,
+  type ContainerDetails,
+  PLACEHOLDER_LABEL,
+} from "../engine/compose-containers.js";
 import { importEmptyImage } from "../engine/empty-image.js";
 import type { EngineClient } from "../engine/engine-client.js";
 import { isStatus } from "../engine/engine-error.js";
@@ -11,14 +16,16 @@ import type { ComposeContainer, ComposeName } from "./placeholder-plan.js";
 const IMAGE = "tswarm/placeholder:latest";
 const ONE_OFF_LABEL = "com.docker.compose.oneoff";
 
+type Listed = ContainerUse & Partial<Pick<ContainerDetails, "NetworkSettings">>;
+
 /** Lists the containers of all Compose projects without those of `docker compose run`, and this node's placeholders. */
 export async function listComposeContainers(
   client: EngineClient,
   nodeId: string,
 ): Promise<readonly ComposeContainer[]> {
   const query = { all: "1", filters: JSON.stringify({ label: [`${ONE_OFF_LABEL}=False`] }) };
-  const listed = await client.json<readonly ContainerUse[]>({ path: "/containers/json", query });
-  return listed.flatMap(({ Id: id, Names, State, Labels }): ComposeContainer | [] => {
+  const listed = await client.json<readonly Listed[]>({ path: "/containers/json", query });
+  return listed.flatMap(({ Id: id, Names, State, Labels, NetworkSettings }): ComposeContainer | [] => {
     const owner = Labels?.[PLACEHOLDER_LABEL];
     if (Labels?.[TASK_LABEL] || (owner ?? nodeId) !== nodeId) return [];
     return {
@@ -28,6 +35,7 @@ export async function listComposeContainers(
       service: Labels?.[SERVICE_LABEL] ?? "",
       isRunning: State === "running",
       isPlaceholder: owner !== undefined,
+      isBlocked: NetworkSettings?.Networks?.[BLOCKING_NETWORK] !== undefined,
     };
   });
 }
@@ -68,8 +76,10 @@ export async function removePlaceholder(client: EngineClient, { id }: ComposeCon
   });
 }
 
-/** Gives the names back to Compose when the node stops running tasks. */
+/** Gives the names and the old containers back to Compose when the node stops running tasks. */
 export async function removePlaceholders(client: EngineClient, nodeId: string): Promise<void> {
-  for (const one of await listComposeContainers(client, nodeId))
+  for (const one of await listComposeContainers(client, nodeId)) {
+    if (one.isBlocked) await allowStart(client, one.id);
     if (one.isPlaceholder) await removePlaceholder(client, one);
+  }
 }

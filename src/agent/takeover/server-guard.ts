@@ -6,6 +6,7 @@ import type { HealthReport, SecondServer } from "../../api/generated/tswarm/v1/n
 import { attempt } from "../../async/attempt.js";
 import type { Log } from "../../log/log.js";
 import { replaceFileSync } from "../../security/at-rest/replace-file.js";
+import { allowStart, blockStart } from "../engine/compose-containers.js";
 import type { EngineClient } from "../engine/engine-client.js";
 import { type NodeVolumes, TASK_VOLUMES } from "../volumes/node-volumes.js";
 import { type ComposeContainer, deployedServices, planPlaceholders } from "./placeholder-plan.js";
@@ -126,15 +127,21 @@ export class ServerGuard {
 
   async #place(tasks: readonly Task[], ofCompose: readonly ComposeContainer[]): Promise<void> {
     const { client, nodeId } = this.#options;
-    const { create, remove, known } = planPlaceholders(deployedServices(tasks), ofCompose, this.#known);
+    const { create, remove, block, allow, known } = planPlaceholders(deployedServices(tasks), ofCompose, this.#known);
     if (known.size > this.#known.size) {
       mkdirSync(dirname(this.#file), { recursive: true, mode: 0o700 });
       replaceFileSync(this.#file, [...known].join("\n"));
       this.#known = known;
     }
     this.#hasPlaceholders = create.length > 0 || ofCompose.some(({ isPlaceholder }) => isPlaceholder);
+    // An old container on which the engine fails must not leave the names free.
+    const changes = Promise.allSettled([
+      ...block.map(({ id }) => blockStart(client, id)),
+      ...allow.map(({ id }) => allowStart(client, id)),
+    ]);
     for (const one of create) await createPlaceholder(client, nodeId, one);
     await Promise.all(remove.map((one) => removePlaceholder(client, one)));
+    for (const change of await changes) if (change.status === "rejected") throw change.reason;
   }
 
   async #find(tasks: readonly Task[], ofCompose: readonly ComposeContainer[]): Promise<void> {

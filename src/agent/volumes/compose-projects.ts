@@ -10,7 +10,7 @@ import { PHRASE } from "../../model/status/sentences.js";
 import { hasEnded } from "../../model/task-states.js";
 import { containerOf } from "../../model/workload.js";
 import { aborted, failedPrecondition } from "../../rpc/status-error.js";
-import { inspectContainer, type ListedContainer, listContainers } from "../engine/compose-containers.js";
+import { allowStart, inspectContainer, type ListedContainer, listContainers } from "../engine/compose-containers.js";
 import type { EngineClient } from "../engine/engine-client.js";
 import { EngineError, ignoreGone } from "../engine/engine-error.js";
 
@@ -87,6 +87,7 @@ export class ComposeProjects {
   async #start(id: string): Promise<void> {
     for (const endMs = performance.now() + START_MS; ; await pause(RETRY_MS)) {
       try {
+        await allowStart(this.client, id);
         return await this.#post(id, "start");
       } catch (error) {
         if (!(error instanceof EngineError) || performance.now() > endMs) throw error;

@@ -30,6 +30,8 @@ export class EngineProxy {
   version: string | undefined;
   /** Fields that replace those of the engine's answer to `GET /info`. */
   info: object | undefined;
+  /** Changes the path and the query of each request, as another client would send them. */
+  rewrite = (url: string): string => url;
   readonly #late: Promise<() => Promise<void>>[] = [];
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
@@ -129,7 +131,7 @@ export class EngineProxy {
 
   /** Rewrites the faked API version in a request's path, because the real engine does not accept versions newer than its own. */
   #path({ url = "" }: IncomingMessage): string {
-    return this.version === undefined ? url : url.replace(/^\/v[\d.]+\//, "/v1.41/");
+    return this.rewrite(this.version === undefined ? url : url.replace(/^\/v[\d.]+\//, "/v1.41/"));
   }
 }
 
