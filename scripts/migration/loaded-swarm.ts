@@ -17,7 +17,7 @@ import { READ_ROWS, recordFolder, STACK, stackImages, writeStack } from "./stack
 export interface LoadedSwarmOptions {
   readonly managers: readonly string[];
   readonly workers: readonly string[];
-  /** How requests reach the web service. Published ports need IPVS for Docker, and a host "client" outside of the swarm. */
+  /** How requests reach the web service. Published ports need IPVS or the nftables back end for Docker, and a host "client" outside of the swarm. */
   readonly route: "task names" | "published ports";
   /** Default: true. */
   readonly database?: boolean;

@@ -17,7 +17,7 @@ export interface EngineInfo extends EngineIdentity {
   readonly DockerRootDir: string;
   readonly LiveRestoreEnabled: boolean;
   readonly Runtimes?: Readonly<Record<string, unknown>>;
-  readonly FirewallBackend?: { readonly Driver: string };
+  readonly FirewallBackend?: { readonly Driver: string; readonly Info?: readonly (readonly [string, string])[] };
   readonly Swarm: {
     readonly NodeID: string;
     readonly LocalNodeState: "" | "inactive" | "pending" | "active" | "error" | "locked";

@@ -20,6 +20,7 @@ import { dockerUnlockKey } from "../own-manager.js";
 import { type Side, type Survey, sideOf } from "../survey.js";
 import { askEngine, swarmFolderOf, type ThisHost } from "../this-host.js";
 import { firstReturnFindings, returnFindings } from "./back.js";
+import { isNewerEngine, KNOWN_ENGINE } from "./engine-versions.js";
 import { type Remark, refusal, warning } from "./findings.js";
 import { ALLOW_FLAG, firewallFindings, firewallReturnFindings } from "./firewall/firewall-findings.js";
 import { observeFirewall } from "./firewall/observe.js";
@@ -32,8 +33,6 @@ import { holdFindings, volumeFindings } from "./volumes.js";
 
 export { objectFindings };
 
-/** The newest Docker Engine whose messages were compared with ours, field by field. */
-const KNOWN_ENGINE = "29.7";
 /** It exceeds the daemon's own limit of 30 seconds, so that the daemon gives up first. */
 const PROBE_TIMEOUT_MS = 40_000;
 const OTHER_FIREWALL = `the firewall was not checked, because the check sees only the host on which it runs; on each other host, run "tsctl migrate check --this-host"`;
@@ -148,14 +147,10 @@ function clusterFindings(survey: Survey, moving: Node | undefined, goal: Side): 
   ];
 }
 
-function newerEngines(survey: Survey): readonly Remark[] {
-  const rank = (version: string) => {
-    const [major = 0, minor = 0] = version.split(".").map((part) => Number.parseInt(part, 10));
-    return major * 1000 + minor;
-  };
+export function newerEngines(survey: Survey): readonly Remark[] {
   const text = `its engine is newer than Docker ${KNOWN_ENGINE}, so tswarm may drop settings that Docker has added since that version`;
   return hostsOf(survey)
-    .filter((node) => sideOf(node) === "docker" && rank(engineVersionOf(node.description)) > rank(KNOWN_ENGINE))
+    .filter((node) => sideOf(node) === "docker" && isNewerEngine(engineVersionOf(node.description), KNOWN_ENGINE))
     .map((node) => warning(`host ${nodeName(node)}`, text));
 }
 

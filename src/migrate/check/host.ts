@@ -14,6 +14,7 @@ import { networkName, serviceName } from "../../operations/objects.js";
 import type { ForeignTunnel } from "../host-nat.js";
 import type { Side, Survey } from "../survey.js";
 import type { ThisHost } from "../this-host.js";
+import { isEngineAtLeast, SWARM_WITH_NFTABLES } from "./engine-versions.js";
 import { type Remark, refusal, warning } from "./findings.js";
 
 export interface HostFacts extends Pick<ThisHost, "engineInfo" | "daemon"> {
@@ -104,8 +105,9 @@ function* againstDocker({ engineInfo, hasSwarmNftables }: HostFacts, daemon: Nod
   if (engineInfo.LiveRestoreEnabled) {
     yield 'Docker\'s Swarm mode does not work with live-restore; set "live-restore": false in daemon.json, and run "systemctl reload docker"';
   }
-  if (engineInfo.FirewallBackend?.Driver.startsWith("nftables") && !hasSwarmNftables) {
-    yield 'Docker\'s Swarm mode does not work with the nftables backend; set "firewall-backend": "iptables" in daemon.json, and restart the engine';
+  const hasNftables = engineInfo.FirewallBackend?.Driver.startsWith("nftables");
+  if (hasNftables && !hasSwarmNftables && !isEngineAtLeast(engineInfo.ServerVersion, SWARM_WITH_NFTABLES)) {
+    yield `before Docker ${SWARM_WITH_NFTABLES}, Swarm mode does not work with the nftables backend; upgrade Docker, or set "firewall-backend": "iptables" in daemon.json and restart the engine`;
   }
   if (daemon.noHostAccess) {
     yield "tswarmd runs with --no-host-access, but Docker cannot deny tasks access to the host; to return to Docker without that protection, restart tswarmd without --no-host-access";

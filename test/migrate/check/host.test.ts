@@ -1,10 +1,11 @@
 /** Tests what is said about a host, and about the return to Docker. */
 import test from "ava";
 import { runtimePath } from "../../../src/agent/engine/oci-runtime.js";
-import { Network } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { Network, Node } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeInfoResponse } from "../../../src/api/generated/tswarm/v1/node.js";
 import { ProcessSpec } from "../../../src/api/generated/tswarm/v1/process.js";
 import type { Check } from "../../../src/host/assessment.js";
+import { newerEngines } from "../../../src/migrate/check/assess.js";
 import { returnFindings } from "../../../src/migrate/check/back.js";
 import { type HostFacts, hostFindings } from "../../../src/migrate/check/host.js";
 import type { Side, Survey } from "../../../src/migrate/survey.js";
@@ -28,7 +29,8 @@ const ENCRYPTED = survey([], DOCKER_HOSTS, networks({ encrypted: "" }));
 const behindNat = (dataPathAddr = "") => ({
   foreignTunnel: { address: dataPathAddr || "203.0.113.1", advertiseAddr: "203.0.113.1:2377", dataPathAddr },
 });
-const NFTABLES = engine({ FirewallBackend: { Driver: "nftables" } });
+const withNftables = (ServerVersion: string) => engine({ ServerVersion, FirewallBackend: { Driver: "nftables" } });
+const NFTABLES = withNftables("29.9.3");
 
 const HOSTS: readonly (readonly [string, Side, Partial<HostFacts>, RegExp, Survey?])[] = [
   ["nothing wrong", "tswarm", {}, /^$/],
@@ -68,6 +70,8 @@ const HOSTS: readonly (readonly [string, Side, Partial<HostFacts>, RegExp, Surve
   ["live-restore", "docker", engine({ LiveRestoreEnabled: true }), /^refusal .*live-restore/],
   ["the nftables backend", "docker", NFTABLES, /^refusal .*nftables/],
   ["the nftables backend, allowed for swarms", "docker", { ...NFTABLES, hasSwarmNftables: true }, /^$/],
+  ["the nftables backend of 29.10", "docker", withNftables("29.10.0"), /^$/],
+  ["the nftables backend of 30", "docker", withNftables("30.0.1"), /^$/],
   ["no gossip", "tswarm", daemon({ noGossip: true }), /^refusal .*--no-gossip/],
   ["no host access", "docker", daemon({ noHostAccess: true }), /^refusal .*--no-host-access/],
 ];
@@ -76,6 +80,19 @@ for (const [title, goal, more, expected, cluster = survey([])] of HOSTS) {
   test(`a host that goes to ${goal} with ${title}`, (t) => {
     const facts = { ...engine({}), daemon: DAEMON, checks: [], hasSwarmNftables: false, ...more };
     t.regex(lines(hostFindings(facts, goal, { survey: cluster, node: cluster.nodes[0]! })), expected);
+  });
+}
+
+for (const [engineVersion, isNewer] of [
+  ["20.10.24+dfsg1", false],
+  ["29.8.2", false],
+  ["29.10.2", false],
+  ["29.11.0-rc.1", true],
+  ["30.0.0", true],
+] as const) {
+  test(`the engine ${engineVersion} ${isNewer ? "gets a" : "gets no"} warning`, (t) => {
+    const nodes = [Node.fromPartial({ id: "a", description: { hostname: "a", engine: { engineVersion } } })];
+    t.regex(lines(newerEngines({ ...survey([]), nodes })), isNewer ? /^warning host a: .*than Docker 29\.10,/ : /^$/);
   });
 }
 

@@ -3,6 +3,8 @@ import type { Ruleset } from "../../../../netns/host-firewall/firewalls.js";
 import type { InterfaceAddress, Target } from "../../../firewall/outcome.js";
 
 export const DOCKER_BRIDGE = "docker_gwbridge";
+/** The table of an engine with the nftables backend. */
+export const DOCKER_TABLE = "ip docker-bridges";
 
 export interface Bridge {
   readonly name: string;
@@ -16,7 +18,7 @@ export interface PublishedPort {
   readonly targetPort: number;
   /** Undefined where docker-proxy takes the IPv4 connections, because the engine writes no rules. */
   readonly today: Target | undefined;
-  /** Whether docker-proxy serves IPv6 clients, which it does in host mode only. */
+  /** Whether docker-proxy serves IPv6 clients, which before Docker 29.8 it does in host mode only. */
   readonly hasIpv6: boolean;
   /** Whether a label of its service chooses the IPv6 clients or their way, so that the relay will not follow the rules for IPv4. */
   readonly hasIpv6Label?: boolean;

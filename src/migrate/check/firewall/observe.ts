@@ -1,15 +1,14 @@
 /** Reads this host's firewall, its published ports and its bridges. It changes nothing. */
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { DOCKER_USER } from "../../../../netns/host-firewall/docker-user-plan.js";
 import { type Ruleset, readRuleset } from "../../../../netns/host-firewall/firewalls.js";
 import { nftRuleTexts } from "../../../../netns/host-firewall/nftables-text.js";
 import { findIptables } from "../../../../netns/packet-filter/iptables-command.js";
 import { nftablesGeneration, tableNames } from "../../../../netns/packet-filter/iptables-read.js";
-import { wordAfter } from "../../../../netns/packet-filter/iptables-save.js";
 import { PacketFilterError } from "../../../../netns/packet-filter/rules.js";
 import { GATEWAY_BRIDGE } from "../../../../overlay/names.js";
 import { BRIDGE_SUBNETS } from "../../../agent/network/gateway-addresses.js";
+import type { Service } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { PortConfig_PublishMode as PublishMode } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { attempt } from "../../../async/attempt.js";
 import { interfaceAddresses } from "../../../firewall/native-ports.js";
@@ -25,6 +24,7 @@ import type { Survey } from "../../survey.js";
 import { askEngine, type ThisHost } from "../../this-host.js";
 import { futureGateway } from "../gateway.js";
 import { type Bridge, DOCKER_BRIDGE, type FirewallFacts, type PublishedPort } from "./facts.js";
+import { hasEngineRules, publishedByMesh, servedMeshPorts } from "./mesh-ports.js";
 import { sandboxAddress } from "./port-changes.js";
 
 interface EngineNetwork {
@@ -72,21 +72,15 @@ export async function observeFirewall(host: ThisHost, survey: Survey | undefined
   const staying = new Set(survey?.tasks.filter(networkOfNode).map(({ id }) => id));
   const tasks = containers.filter(({ Labels }) => Labels?.[TASK_LABEL] && !staying.has(Labels[TASK_LABEL]));
   const isOnDefault = tasks.some(({ Id }) => engineBridge?.network.Containers?.[Id]);
-  const hasEngineRules =
-    rules.ip.saved.some(({ tables }) => tables.get("filter")?.chains.has(DOCKER_USER)) ||
-    host.engineInfo.FirewallBackend?.Driver.startsWith("nftables");
   const ofHostMode = [
     ...[oldBridge, engineBridge].flatMap((bridge) =>
       bridge ? tasks.flatMap((task) => portsOfTask(task, bridge)) : [],
     ),
-    ...(survey && oldBridge ? portsOfServices(survey, host.nodeId, [oldBridge, engineBridge], PublishMode.HOST) : []),
+    ...(survey && oldBridge ? hostModePorts(survey, host.nodeId, oldBridge, engineBridge) : []),
   ];
   const ports = [
-    ...ofHostMode.map((port) => (hasEngineRules ? port : { ...port, today: undefined })),
-    ...(oldBridge ? meshPorts(rules.ip, oldBridge) : []),
-    ...(survey && oldBridge
-      ? portsOfServices(survey, host.nodeId, [oldBridge, engineBridge], PublishMode.INGRESS)
-      : []),
+    ...ofHostMode.map((port) => (hasEngineRules(rules.ip) ? port : { ...port, today: undefined })),
+    ...(oldBridge ? meshPorts(host, survey, rules.ip, oldBridge) : []),
   ].map((port) => (hasIpv6Label(survey, port) ? { ...port, hasIpv6Label: true } : port));
   // Another finding refuses a host without a free subnet.
   const { subnet = BRIDGE_SUBNETS[0]! } = await futureGateway(host);
@@ -150,43 +144,54 @@ function hasIpv6Label(survey: Survey | undefined, { protocol, port }: PublishedP
   );
 }
 
-/** Reads the ports of the routing mesh from the rules that translate them. */
-function meshPorts({ saved }: Ruleset, bridge: Attachment): readonly PublishedPort[] {
-  return saved
-    .flatMap(({ tables }) => tables.get("nat")?.chains.get("DOCKER-INGRESS") ?? [])
-    .flatMap((words) => {
-      const port = Number(wordAfter(words, "--dport"));
-      const protocol = wordAfter(words, "-p") as PublishedPort["protocol"];
-      return port && wordAfter(words, "-j") === "DNAT" ? meshPort(protocol, port, bridge) : [];
-    });
+function meshPorts(
+  { engineInfo }: ThisHost,
+  survey: Survey | undefined,
+  rules: Ruleset,
+  bridge: Attachment,
+): readonly PublishedPort[] {
+  const { name: link, network } = bridge;
+  const address = network.Containers?.["ingress-sbox"]?.IPv4Address;
+  const mesh = {
+    engineInfo,
+    rules,
+    network,
+    sandbox: { link, address: bareAddress(address ?? sandboxAddress(bridge)) },
+  };
+  // Without a sandbox, its usual address may be that of a container.
+  const served = address ? servedMeshPorts(mesh) : [];
+  const ofServices = (survey?.services ?? []).flatMap((service) => portsIn(service, PublishMode.INGRESS));
+  return [...served, ...ofServices].map((port) => publishedByMesh(mesh, port));
 }
 
-function meshPort(protocol: PublishedPort["protocol"], port: number, bridge: Attachment): PublishedPort {
-  const address = bareAddress(bridge.network.Containers?.["ingress-sbox"]?.IPv4Address ?? sandboxAddress(bridge));
-  return { protocol, port, targetPort: port, hasIpv6: false, today: { link: bridge.name, address, port } };
-}
-
-/** In host mode these are the ports of the services that may run here, also if they do not now. */
-function portsOfServices(
+/** Lists the ports of the services that may run here, also if they do not now. */
+function hostModePorts(
   survey: Survey,
   nodeId: string,
-  [gateway, engineBridge]: readonly [Attachment, Attachment | undefined],
-  mode: PublishMode,
+  gateway: Attachment,
+  engineBridge: Attachment | undefined,
 ): readonly PublishedPort[] {
   const predefined = new Set(survey.networks.filter(predefinedNetwork).map(({ id }) => id));
   return survey.services.flatMap((service) =>
-    (service.endpoint?.ports ?? []).flatMap(({ publishMode, publishedPort: port, targetPort, ...config }) => {
-      if (publishMode !== mode || port === 0) return [];
-      const protocol = (["tcp", "udp", "sctp"] as const).find((name) => PROTOCOLS[name] === config.protocol)!;
-      if (mode === PublishMode.INGRESS) return meshPort(protocol, port, gateway);
+    portsIn(service, PublishMode.HOST).flatMap((port) => {
       if (service.spec?.task?.networks.some(({ target }) => predefined.has(target))) return [];
       if (!allowedHosts(service, survey).some(({ id }) => id === nodeId)) return [];
       const isOnOverlay = service.spec?.task?.networks.length || service.endpoint?.virtualIps.length;
       const bridge = isOnOverlay ? gateway : (engineBridge ?? gateway);
-      const today = { link: bridge.name, address: sandboxAddress(bridge), port: targetPort };
-      return { protocol, port, targetPort, hasIpv6: !bridge.network.EnableIPv6, today };
+      const today = { link: bridge.name, address: sandboxAddress(bridge), port: port.targetPort };
+      return { ...port, hasIpv6: !bridge.network.EnableIPv6, today };
     }),
   );
+}
+
+function portsIn(
+  { endpoint }: Service,
+  mode: PublishMode,
+): readonly Pick<PublishedPort, "protocol" | "port" | "targetPort">[] {
+  return (endpoint?.ports ?? []).flatMap(({ publishMode, publishedPort: port, targetPort, ...config }) => {
+    const protocol = (["tcp", "udp", "sctp"] as const).find((name) => PROTOCOLS[name] === config.protocol)!;
+    return publishMode === mode && port !== 0 ? { protocol, port, targetPort } : [];
+  });
 }
 
 function accessFiles(): ReadonlyMap<string, string> {

@@ -17,7 +17,7 @@ import { type RelayClosure, relayClosures } from "../../../firewall/relay-closur
 import { formatIp, type IpRange, rangeOf } from "../../../model/network/address.js";
 import type { RuleUse } from "./bridge-uses.js";
 import { closeCommands, openCommands } from "./commands.js";
-import type { Bridge, FirewallFacts, PublishedPort } from "./facts.js";
+import { type Bridge, DOCKER_TABLE, type FirewallFacts, type PublishedPort } from "./facts.js";
 
 export type PortChange = { readonly port: PublishedPort } & (
   | {
@@ -60,7 +60,7 @@ export function portChanges(facts: FirewallFacts, copied: readonly RuleUse[]): r
   const comparison: FirewallComparison = {
     facts,
     bridges: [oldBridge, defaultBridge, newBridge].flatMap((bridge) => (bridge ? rangeOf(bridge.subnet)! : [])),
-    before: firewallsOf(rules.ip, withPortsPublished).filter(({ table }) => table !== "ip docker-bridges"),
+    before: firewallsOf(rules.ip, withPortsPublished).filter(({ table }) => table !== DOCKER_TABLE),
     after,
     withCopies: oldBridge ? after.map((firewall) => withCopies(firewall, copied, oldBridge)) : after,
     ipv6: firewallsOf(rules.ip6, (table) => table),
