@@ -9,20 +9,19 @@ const MAX_OUTPUT_BYTES = 256 * 1024 * 1024;
 
 /** Lists a table in the network namespace that the calling thread is in. @throws PacketFilterError */
 export function nftRuleTexts({ family, table }: TableId): ReturnType<RuleTexts> {
-  const { stdout, stderr, status, error } = spawnSync(
+  const { stdout, stderr, status, signal, error } = spawnSync(
     "nft",
     ["--handle", "--stateless", "list", "table", family, table],
     {
       encoding: "utf8",
       timeout: TIMEOUT_MS,
       maxBuffer: MAX_OUTPUT_BYTES,
-      // A package of npm has a program of the same name.
-      env: { PATH: `/usr/sbin:/sbin:${process.env.PATH}` },
+      env: { PATH: searchPath() },
     },
   );
   if (status !== 0) {
     throw new PacketFilterError(
-      `nft cannot list the table ${family} ${table}: ${error?.message ?? stderr.split("\n")[0]}`,
+      `nft cannot list the table ${family} ${table}: ${error?.message ?? (signal ? `nft ended with ${signal}; put a newer nft first on the PATH` : stderr.split("\n")[0])}`,
     );
   }
   const sets = new Map(
@@ -33,4 +32,15 @@ export function nftRuleTexts({ family, table }: TableId): ReturnType<RuleTexts> 
     return [BigInt(handle), used === "" ? { text } : { text, sets: used }] as const;
   });
   return new Map(rules);
+}
+
+/**
+ * The order is the caller's, since the nft of an older system crashes on a table that Docker has written with a newer
+ * one. A package of npm has a program of the same name.
+ */
+function searchPath(): string {
+  const folders = (process.env.PATH ?? "")
+    .split(":")
+    .filter((one) => one.startsWith("/") && !one.includes("/node_modules/"));
+  return [...folders, "/usr/local/sbin", "/usr/sbin", "/sbin"].join(":");
 }

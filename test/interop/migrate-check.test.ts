@@ -5,6 +5,7 @@ import test from "ava";
 import { execa } from "execa";
 import type { Cluster } from "../../scripts/fabric/cluster.js";
 import type { DockerSwarm } from "../../scripts/fabric/docker-swarm.js";
+import { chosenFirewallBackend } from "../../scripts/fabric/engine-choice.js";
 import { makeImage } from "../../scripts/fabric/image.js";
 import { until } from "../../scripts/fabric/poll.js";
 import { BUILD } from "../../scripts/fabric/programs.js";
@@ -15,6 +16,10 @@ import { withHosts } from "./with-hosts.js";
 
 const Cmd = ["sh", "-c", "trap exit TERM; sleep 9999 & wait"];
 const SLOWLY = { intervalMs: 500 };
+const DROP_TO_DOCKER0 = {
+  iptables: ["iptables", "-I", "DOCKER-USER", "-o", "docker0", "-j", "DROP"],
+  nftables: ["nft", "table ip site { chain forward { type filter hook forward priority -1; oifname docker0 drop; }; }"],
+};
 
 /** An operator of the hosts m, which is the manager, and w. */
 class Operator {
@@ -120,7 +125,7 @@ test.serial("check names what stands in the way, and holds keep a volume without
     writeFileSync(token, await swarm.token("m", "manager"));
     // A worker finds the host-mode port of its task, and moves only with the flag.
     await operator.create("edge", "--constraint node.hostname==w --publish mode=host,published=9090,target=80 idle:1");
-    cluster.run("w", ["iptables", "-I", "DOCKER-USER", "-o", "docker0", "-j", "DROP"]);
+    cluster.run("w", DROP_TO_DOCKER0[chosenFirewallBackend()]);
     for (const line of ["check --this-host", `host --yes --token-file ${token}`]) {
       const refused = await operator.tsctl(`migrate ${line}`, "w");
       t.is(refused.exitCode, 1);

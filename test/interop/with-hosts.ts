@@ -4,6 +4,7 @@ import type { ExecutionContext } from "ava";
 import { Cluster } from "../../scripts/fabric/cluster.js";
 import { DockerSwarm } from "../../scripts/fabric/docker-swarm.js";
 import type { EngineSettings } from "../../scripts/fabric/engine.js";
+import { chosenFirewallBackend, enginePath } from "../../scripts/fabric/engine-choice.js";
 
 const ENGINE_LOG_LINES = 15;
 
@@ -27,6 +28,8 @@ export async function withHosts(
 ): Promise<void> {
   // This timeout is generous because every wait has its own.
   t.timeout(3_600_000);
+  // On a real host, the operator and tsctl have the same nft as the engine.
+  if (chosenFirewallBackend() === "nftables") process.env.PATH = enginePath();
   const cluster = Cluster.prepare({ engines: {}, ...setting, tag: `${tag}${process.pid % 10000}`, ownSessions: true });
   try {
     await cluster.engines.start(cluster.hosts);
