@@ -145,6 +145,15 @@ const REFUSED: readonly (readonly [keys: string, beginning: string])[] = [
   ["pre_start: [{comand: a}]", "pre_start[0].comand: unknown key; did you mean command?"],
   ["pre_start: [{command: a, per_replica: true}]", "pre_start[0].per_replica: a step runs once for the service"],
   ["pre_start: [{command: a}, {user: a}]", "pre_start: step 2: it needs a command or an image"],
+  [
+    "pre_start: [{command: a, volumes: [/a]}]",
+    "pre_start[0].volumes: a step cannot differ from its service in this key; set it",
+  ],
+  ["pre_start: [{command: a, dns: 10.0.0.1}]\ndns: 10.0.0.2", "pre_start[0].dns: a step cannot differ"],
+  [
+    "pre_start: [{command: a, entrypoint: sh}]\nentrypoint: sh",
+    "pre_start[0].entrypoint: a step runs with the entrypoint of its image",
+  ],
   ["pre_start: [{image: Big}]", 'pre_start: step 1: the image "Big" has uppercase letters'],
   [
     "pre_start: [{command: a}]\ndeploy: {labels: [tswarm.pre-start=b]}",
@@ -170,4 +179,44 @@ networks: { host: { external: true }, vault: { internal: true } }
     "service db: port 80 is not published, because all networks of the service are internal; add a network that is not internal, or publish the port in ingress mode instead of host mode",
     "service web: aliases have no effect, because network host has no service discovery",
   ]);
+});
+
+test("a step may repeat the keys of its service, as docker compose config does", (t) => {
+  const keys = "networks: {default: null}, cap_drop: [ALL], labels: {a: b}";
+  const labelOf = (more: string) =>
+    preStartLabel(
+      loadText(`services: {web: {image: a, ${keys}, pre_start: [{command: b, ${more}}]}}`).services[0]!.spec,
+    );
+  t.is(labelOf(keys), '[{"command":["b"]}]');
+  t.is(labelOf("dns: null"), '[{"command":["b"]}]');
+});
+
+for (const [meaning, named, unnamed] of [
+  [undefined, ["web"], []],
+  ["compose", ["web", "shop-web-1"], ["shop-web-1"]],
+] as const) {
+  test(`use_service_name_alias keeps the name off one network of a ${meaning ? "project" : "stack"}`, (t) => {
+    const networks = "networks: {a: {use_service_name_alias: true}, b: {use_service_name_alias: false}}";
+    const stack = loadKeys(networks, "networks: {a: , b: }", { meaning });
+    const aliases = stack.services[0]!.spec.task!.networks.map((network) => network.aliases);
+    t.deepEqual(aliases, [[...named], [...unnamed]]);
+  });
+}
+
+test("a job with a schedule is refused, also in an included file, and the advice is valid", (t) => {
+  const files = {
+    "web.yaml": "include: [more.yaml]\nservices: {web: {image: a}}",
+    "more.yaml": "jobs: {dump: {image: a, triggers: {schedule: [{cron: '0 3 * * *', timezone: Europe/Paris}]}}}",
+  };
+  const { message } = t.throws(() => loadFiles(files));
+  t.regex(message, /jobs\.dump: "jobs:" is not supported, so this job would never run/);
+  const { spec } = loadKeys(/ by "(.*)"$/.exec(message)![1]!).services[0]!;
+  t.like(spec.annotations?.labels, { "tswarm.schedule": "0 3 * * *", "tswarm.schedule.time-zone": "Europe/Paris" });
+  t.is(spec.mode?.$case, "replicatedJob");
+});
+
+test("a job without a schedule gets a warning, unless a service waits for it", (t) => {
+  const jobs = "jobs: {seed: {image: a, triggers: {manual: true}}}";
+  t.regex(loadKeys("", jobs).warnings.join(), /^job seed: .* "tsctl run seed", move the job to "services:"/);
+  t.throws(() => loadKeys("depends_on: [seed]", jobs), { message: /web would start without this job/ });
 });

@@ -15,7 +15,7 @@ function keys(read: string, ignored = ""): Keys {
   return { read: split(read), ignored: split(ignored) };
 }
 
-export const ROOT = keys("version name services networks volumes secrets configs include", "models");
+export const ROOT = keys("version name services networks volumes secrets configs include jobs", "models");
 
 export const SERVICE = keys(
   "image build command entrypoint environment env_file labels label_file ports networks volumes tmpfs secrets configs credential_spec healthcheck " +
@@ -53,7 +53,7 @@ export const GPUS = keys("capabilities count device_ids driver", "options");
 export const STEP = keys("command image user privileged working_dir environment per_replica");
 export const HOOK = keys("command user privileged working_dir environment");
 export const ATTACHMENT = keys(
-  "aliases driver_opts",
+  "aliases driver_opts use_service_name_alias",
   "gw_priority interface_name ipv4_address ipv6_address link_local_ips mac_address priority",
 );
 export const FILE_REFERENCE = keys("source target uid gid mode");

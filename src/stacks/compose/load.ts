@@ -5,6 +5,7 @@ import type { Stack, StackService } from "../../rollout/stack.js";
 import { readBuild, secretsOnlyOfBuilds } from "./build.js";
 import type { StackContext } from "./container.js";
 import type { Field } from "./field.js";
+import { checkJobs } from "./jobs.js";
 import { checkKeys, ROOT } from "./keys.js";
 import { checkFixedAddresses } from "./meaning/fixed-addresses.js";
 import { withImageKeys } from "./meaning/images.js";
@@ -36,6 +37,7 @@ export function loadStack(request: StackRequest, notes = new ComposeWarnings()):
     throw field.error('a service must be defined under "services:"; indent it there');
   }
   checkKeys(root, ROOT, notes, "the file");
+  checkJobs(root, notes);
   const name = stackName(request, files);
   const names = new StackNames(name, request.meaning);
   const externalVolumes = new Set<string>();

@@ -47,6 +47,7 @@ const OBJECT: Rules = { labels: "pairs" };
 
 const ROOT: Rules = {
   services: { [ANY]: SERVICE },
+  jobs: { [ANY]: SERVICE },
   networks: { [ANY]: { ...OBJECT, ipam: { config: "subnets" } } },
   volumes: { [ANY]: OBJECT },
   secrets: { [ANY]: OBJECT },

@@ -35,6 +35,8 @@ export class Networks {
   readonly #isolated: string[] = [];
   /** The names that the files give, by those in the cluster. */
   readonly #written = new Map<string, string>();
+  /** The pairs SERVICE/NETWORK in which the network does not get the service's name as an alias. */
+  readonly #unnamed = new Set<string>();
   /** The names of those that services use and that exist already. */
   readonly external = new Set<string>();
 
@@ -57,14 +59,21 @@ export class Networks {
           `service ${service}: aliases have no effect, because network ${target} has no service discovery`,
         );
       }
+      const isNamed = options?.get("use_service_name_alias")?.flag() ?? true;
+      if (!isNamed && !isLocal) this.#unnamed.add(`${service}/${target}`);
       return {
         target,
-        aliases: isLocal ? [] : [...aliases, service],
+        aliases: isLocal ? [] : [...aliases, ...(isNamed ? [service] : [])],
         addresses: [],
         driverAttachmentOpts: options?.get("driver_opts")?.labels() ?? {},
       };
     });
     return attachments.sort((a, b) => compareBytes(a.target, b.target));
+  }
+
+  /** Returns whether a service that was read has `use_service_name_alias: false` on a network. */
+  isUnnamed(service: string, network: string): boolean {
+    return this.#unnamed.has(`${service}/${network}`);
   }
 
   /** Returns the only network of a service with a `network_mode`. A task without any network would have outbound access. */

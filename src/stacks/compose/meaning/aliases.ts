@@ -24,9 +24,10 @@ export function withAliases(services: readonly StackService[], section: Field, c
     const container = section.child(name)!.textOf("container_name") || `${names.stack}-${name}-1`;
     // The resolver tells the services of a stack by this name.
     const short = spec.annotations!.name.slice(names.of("").length);
-    return spec
-      .task!.networks.filter(({ aliases }) => aliases.length > 0)
-      .map(({ target, aliases }) => ({ name, target, aliases: new Set([...aliases, short || name, container]) }));
+    return spec.task!.networks.flatMap(({ target, aliases }) => {
+      if (networks.isUnnamed(name, target)) return { name, target, aliases: new Set([...aliases, container]) };
+      return aliases.length > 0 ? { name, target, aliases: new Set([...aliases, short || name, container]) } : [];
+    });
   });
   for (const { name, spec } of services) {
     const near = members.filter((one) => spec.task!.networks.some(({ target }) => target === one.target));
