@@ -154,6 +154,9 @@ const REFUSED: readonly (readonly [keys: string, beginning: string])[] = [
     "pre_start: [{command: a, entrypoint: sh}]\nentrypoint: sh",
     "pre_start[0].entrypoint: a step runs with the entrypoint of its image",
   ],
+  ["umask: 089", 'umask: "089" is not a umask'],
+  ["umask: 01000", 'umask: "01000" is not a umask'],
+  ["umask: u=rwx", 'umask: "u=rwx" is not a umask'],
   ["pre_start: [{image: Big}]", 'pre_start: step 1: the image "Big" has uppercase letters'],
   [
     "pre_start: [{command: a}]\ndeploy: {labels: [tswarm.pre-start=b]}",
@@ -190,6 +193,22 @@ test("a step may repeat the keys of its service, as docker compose config does",
   t.is(labelOf(keys), '[{"command":["b"]}]');
   t.is(labelOf("dns: null"), '[{"command":["b"]}]');
 });
+
+for (const [written, label, warning] of [
+  ["027", "0027", /^$/],
+  ["0o77", "0077", /^$/],
+  ['"0002"', "0002", /^$/],
+  ["0", "0000", /^$/],
+  ["18", "0022", /^$/],
+  ["27", "0033", /the umask 27 is decimal and means 0033; for an octal number, write 027$/],
+  ["null", undefined, /^$/],
+] as const) {
+  test(`the umask ${written} is ${label}`, (t) => {
+    const stack = loadKeys(`umask: ${written}`);
+    t.is<unknown, unknown>(containerIn(stack).labels["com.tswarm.umask"], label);
+    t.regex(stack.warnings.join(), warning);
+  });
+}
 
 for (const [meaning, named, unnamed] of [
   [undefined, ["web"], []],

@@ -7,6 +7,7 @@ import {
   type ContainerSpec_Ulimit as Ulimit,
 } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { ConfigReference, HealthConfig } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { UMASK_LABEL } from "../../model/labels/spec-labels.js";
 import { capabilityName } from "../../model/process/process-rules.js";
 import type { Meaning } from "../../model/stacks/compose-meaning.js";
 import { compareBytes } from "../../model/text/format.js";
@@ -41,6 +42,7 @@ const ISOLATIONS = {
 } as const;
 /** The kernel's bound on oom_score_adj in both directions; see proc(5). */
 const MAX_OOM_SCORE = 1000;
+const MAX_UMASK = 0o777;
 
 /** Reads the container of a service, without its image. @param name the service's name in the file */
 export function readContainer(service: Field, name: string, context: StackContext): ContainerSpec {
@@ -53,7 +55,11 @@ export function readContainer(service: Field, name: string, context: StackContex
   const pids = get("deploy")?.get("resources")?.get("limits")?.get("pids") ?? get("pids_limit");
   const folders = context.meaning && new FolderPayloads(reader, { ...context, service: name });
   const container = ContainerSpecCodec.fromPartial({
-    labels: names.labels({ ...readLabels(service, context), ...readRightsLabels(service, name, notes) }),
+    labels: names.labels({
+      ...readLabels(service, context),
+      ...readRightsLabels(service, name, notes),
+      ...readUmaskLabel(get("umask"), name, notes),
+    }),
     command: get("entrypoint")?.words(),
     args: get("command")?.words(),
     hostname: get("hostname")?.text(),
@@ -118,6 +124,21 @@ function readLabels(service: Field, { reader, notes }: StackContext): Record<str
     Object.assign(labels, Object.fromEntries(readVariableFile(field, reader, notes, { isOfLabels: true })));
   }
   return Object.assign(labels, service.get("labels")?.labels());
+}
+
+/** As Compose does, it takes a number without a leading 0 for a decimal one, even in quotes. */
+function readUmaskLabel(field: Field | undefined, service: string, notes: ComposeWarnings): Record<string, string> {
+  if (!field) return {};
+  const text = field.text().trim();
+  const mask = /^(?:0o?[0-7]+|0|[1-9]\d*)$/.test(text) ? Number(text.replace(/^0(?=\d)/, "0o")) : Number.NaN;
+  if (!(mask <= MAX_UMASK)) throw field.wrong("is not a umask; use an octal number such as 027");
+  const octal = mask.toString(8).padStart(4, "0");
+  if (/^[1-7][0-7]+$/.test(text)) {
+    notes.warn(
+      `service ${service}: as with Compose, the umask ${text} is decimal and means ${octal}; for an octal number, write 0${text}`,
+    );
+  }
+  return { [UMASK_LABEL]: octal };
 }
 
 function readCapabilities(add: Field | undefined, drop: Field | undefined) {

@@ -22,7 +22,7 @@ export const SERVICE = keys(
     "stop_grace_period stop_signal restart logging dns dns_search dns_opt extra_hosts hostname user working_dir tty stdin_open read_only init " +
     "cap_add cap_drop sysctls ulimits isolation oom_score_adj depends_on deploy profiles group_add pids_limit cpus mem_limit mem_reservation " +
     "memswap_limit mem_swappiness scale gpus pull_policy platform privileged devices security_opt pre_start network_mode shm_size " +
-    "post_start pre_stop",
+    "post_start pre_stop umask",
   "annotations attach blkio_config cgroup cgroup_parent cgroupns_mode container_name cpu_count cpu_percent cpu_period cpu_quota " +
     "cpu_rt_period cpu_rt_runtime cpu_shares cpuset develop device_cgroup_rules domainname expose external_links ipc links mac_address " +
     "models oom_kill_disable pid provider pull_refresh_after runtime storage_opt " +

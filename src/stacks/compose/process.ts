@@ -13,7 +13,7 @@ export const PROCESS_KEY = "x-tswarm-process";
 /** The keys without effect on a process, which uses the files of its node. */
 const CONTAINERS_ONLY =
   "credential_spec devices gpus image init isolation label_file logging oom_score_adj platform privileged pull_policy read_only " +
-  "security_opt stdin_open sysctls tty";
+  "security_opt stdin_open sysctls tty umask";
 
 /** Returns the runtime of the processes. @param container what the file would give a container */
 export function readProcess(
