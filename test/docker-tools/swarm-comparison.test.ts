@@ -2,7 +2,7 @@
 import test from "ava";
 import { Comparison, IMAGE, INIT, JOIN, type Row } from "../engine-api/comparison/comparison.js";
 
-/** What differs on purpose in any answer. docs/reference/docker.md has the reasons. */
+/** What differs on purpose in any answer. docs/reference/containers.md has the reasons. */
 const DIFFERS = /\.Engine\.(Labels|Plugins)$|^body\.Warnings$|\.Labels\.tswarm\./;
 
 let both: Comparison;

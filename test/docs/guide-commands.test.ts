@@ -81,7 +81,7 @@ test("tsctl accepts every command line in the guides' code blocks and sentences"
 test("the guides deploy with up, and change a project in its file, so that a reader can keep one", (t) => {
   const typing = (pattern: RegExp) =>
     GUIDES.filter((guide) => examplesOf(guide).some(({ kind, text }) => kind === "command" && pattern.test(text)));
-  t.deepEqual(typing(/stack deploy/), ["stacks", "replication", "docker"]);
+  t.deepEqual(typing(/stack deploy/), ["containers", "stacks", "replication"]);
   t.deepEqual(typing(/stack deploy.* shop$|service update .* shop_/s), []);
 });
 

@@ -1,4 +1,7 @@
-/** Holds the listening sockets of the Engine API, whose thread runs only while the API is used. */
+/**
+ * Holds the listening sockets of the Engine API, whose thread runs only while the API is used. A node without clients therefore spends no memory on the
+ * server.
+ */
 import type { Log } from "../../log/log.js";
 import { ThreadListener } from "../thread-listener.js";
 import type { ListeningSocket } from "./listening-socket.js";

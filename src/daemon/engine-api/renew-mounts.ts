@@ -1,4 +1,7 @@
-/** Gives running containers the daemon's new sockets in place of those of the daemon before it. */
+/**
+ * Gives running containers the daemon's new sockets in place of those of the daemon before it. Keeping the old socket open in systemd or in a helper would
+ * need two mechanisms, and would make clients wait for a stopped daemon.
+ */
 import { execFile } from "node:child_process";
 import { setTimeout as wait } from "node:timers/promises";
 import { promisify } from "node:util";

@@ -1,4 +1,4 @@
-/** Makes a state folder that holds no node that of the only manager of a swarm that Docker ran. See docs/design/docker-state.md. */
+/** Makes a state folder that holds no node that of the only manager of a swarm that Docker ran. See docs/design/migration.md. */
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { hasLog } from "../../manager/member/log-keys.js";

@@ -1,4 +1,7 @@
-/** Finds the node that has the container of a project's replica, and decides whether the replica waits for it. */
+/**
+ * Finds the node that has the container of a project's replica, and decides whether the replica waits for it. After a reboot, a node reports the end of
+ * its tasks before it can take new ones, because its engine has yet to start and to run a test container.
+ */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { nodeMatches } from "../../model/constraint.js";
 import { canEncrypt } from "../../model/encryption/node-encryption.js";

@@ -1,4 +1,4 @@
-/** Reads the objects of a swarm from the folder of one of its Docker managers. See docs/design/docker-state.md. */
+/** Reads the objects of a swarm from the folder of one of its Docker managers. See docs/design/migration.md. */
 import type { RaftMember } from "../../api/generated/docker/swarmkit/v1/raft.js";
 import { ConfState, type Entry, EntryType } from "../../api/generated/raftpb/raft.js";
 import { ClientError } from "../../operations/failure.js";

@@ -1,6 +1,8 @@
 /**
  * Which socket a container gets for its bind mount of `/var/run/docker.sock`. Stack files expect the swarm's API there, which only tswarm's socket has.
- * Services of earlier releases got the engine's own and keep it, so the manager marks the others with a label that clients do not see. The module is pure.
+ * Services of earlier releases got the engine's own and keep it, so the manager marks the others with a label that clients do not see.
+ * The mount in the specification is never rewritten, so a deployment finds no difference. Tasks have two sockets of their own, for full and for
+ * read-only access, which can have the engine's owner and mode without opening the API to users of the host. The module is pure.
  */
 
 import { posix } from "node:path";

@@ -32,7 +32,7 @@ export interface Row extends Ask {
   readonly keep?: Readonly<Record<string, string>>;
   /** Repeats the request on each side until the text of its answer matches. */
   readonly until?: RegExp;
-  /** The paths that may differ in this answer. docs/reference/docker.md has the reasons. */
+  /** The paths that may differ in this answer. docs/reference/containers.md has the reasons. */
   readonly differs?: RegExp;
 }
 

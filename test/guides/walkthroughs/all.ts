@@ -15,7 +15,7 @@ export const WALKTHROUGHS: Readonly<Record<string, Walkthrough>> = {
   "first-cluster": FIRST_CLUSTER,
   "services#Your own images": IMAGES,
   "second-day": SECOND_DAY,
-  containers: CONTAINERS,
+  "containers#Containers and processes": CONTAINERS,
   stacks: STACKS,
   "networking#Ports, names and connections": NETWORKING,
   "networking#Larger networks": LARGER_NETWORKS,
@@ -33,7 +33,7 @@ export const WALKTHROUGHS: Readonly<Record<string, Walkthrough>> = {
   "cluster#Managers": RAFT,
   security: SECURITY,
   upgrade: UPGRADE,
-  docker: DOCKER,
+  "containers#Docker's own tools": DOCKER,
   migrate: MIGRATE,
 };
 

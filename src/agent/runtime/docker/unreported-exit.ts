@@ -1,4 +1,8 @@
-/** Decides when a container whose process is gone has ended without its engine, which alone knows the exit status. */
+/**
+ * Decides when a container whose process is gone has ended without its engine, which alone knows the exit status. An engine that stops may never report an
+ * end: from Docker 24 on, it closes idle connections before it stops its containers. So the agent records the id and the start time of each container's
+ * first process, and looks for it in /proc.
+ */
 
 import type { Clock } from "../../../async/clock.js";
 import { OUTSIDE_ENDS, unknownExitText } from "../../../model/status/failure-reasons.js";

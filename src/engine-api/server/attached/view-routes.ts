@@ -1,4 +1,7 @@
-/** Routes that add the cluster's networks to what the engine says of its containers, those of tasks and standalone ones. */
+/**
+ * Routes that add the cluster's networks to what the engine says of its containers, those of tasks and standalone ones. The engine knows a task's
+ * container as one without a network. A container is matched with its task by a label, because it may ask before its start has been reported.
+ */
 
 import type { AttachedContainer } from "../../../api/generated/tswarm/v1/attachment.js";
 import type { TaskNetworks } from "../../../api/generated/tswarm/v1/local_networks.js";
