@@ -8,6 +8,7 @@ import {
   type StackChange,
   UndoTarget,
 } from "../api/generated/tswarm/v1/deployments.js";
+import { needsPortOf } from "../model/ports/port-clashes.js";
 import { isJob } from "../model/service-spec.js";
 import { MIGRATIONS_STAY } from "../model/stacks/deployments.js";
 import { isStopped } from "../model/stacks/handover-stop.js";
@@ -17,6 +18,7 @@ import { hasLeftPrevious, lastConverged } from "../model/updates/last-converged.
 import { rerunsSchemaMigration, versionToRestore } from "../model/updates/rollback-target.js";
 import { safeRollback } from "../model/updates/safe-rollback.js";
 import { ClientError } from "../operations/failure.js";
+import { serviceName } from "../operations/objects.js";
 import { specDifferences } from "./changed-services.js";
 import { isRolledBack } from "./progress/concurrent-changes.js";
 import type { StackView } from "./progress/stack-view.js";
@@ -98,7 +100,7 @@ export function planUndo(
     throw new ClientError(
       `service ${successor} has already run a new image, which may have migrated the data in its volume to a format that the old image cannot read`,
     );
-  const spared = keptServices(failed, all, view, guards);
+  const spared = withPortGivers(keptServices(failed, all, view, guards), all, view);
   const kept = spared.flatMap(({ names }) => names);
   const targets = all.filter(({ name }) => !kept.includes(name));
   if (targets.length === 0 && kept.length > 0) throw new ClientError(spared.map(({ reason }) => reason).join("; "));
@@ -155,13 +157,30 @@ export function planUndo(
   return { plan: { ...DeploymentPlan.fromPartial({ stack, timeoutMs }), ...own }, notes, kept };
 }
 
+interface Spared {
+  readonly names: readonly string[];
+  readonly reason: string;
+}
+
+/** Adds the services that cannot return, because they have given a port to one that stays. */
+function withPortGivers(spared: readonly Spared[], targets: readonly UndoTarget[], view: StackView): readonly Spared[] {
+  const isSpared = ({ name }: UndoTarget): boolean => spared.some(({ names }) => names.includes(name));
+  const staying = targets.filter(isSpared).flatMap(({ id }) => view.services.get(id)?.service ?? []);
+  const givers = targets.flatMap((target): Spared | [] => {
+    const { name, spec, successors } = target;
+    const taker = spec && successors.length === 0 && !isSpared(target) && staying.find((one) => needsPortOf(spec, one));
+    return taker ? { names: [name], reason: `service ${serviceName(taker)} keeps a port that ${name} would need` } : [];
+  });
+  return [...spared, ...givers];
+}
+
 /** Finds the services that the undo leaves alone. Those with a new image share one reason. */
 function keptServices(
   failed: DeploymentPlan,
   targets: readonly UndoTarget[],
   view: StackView,
   guards: readonly string[],
-): readonly { names: readonly string[]; reason: string }[] {
+): readonly Spared[] {
   const images = keptImages(failed, targets, view);
   const successors = targets.flatMap((one) => one.successors.map(({ name }) => name));
   const others = targets.flatMap(({ id, name, spec }) => {

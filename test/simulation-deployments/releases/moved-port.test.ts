@@ -1,4 +1,5 @@
 /** A published port moves between two services that both stay. */
+import { oneLine } from "../../../src/model/text/message-parts.js";
 import { type File, pulled } from "./files.js";
 import { crashing, NEVER } from "./programs.js";
 import { type Shop, scenario } from "./shop.js";
@@ -34,4 +35,15 @@ scenario("the undo of a failed release gives a moved port back", async (t, shop)
   const failed = await shop.up({ services: { ...publishing("web").services, worker: pulled("v2") } });
   t.deepEqual([failed.status, owners(shop)], [1, ["shop_api"]], failed.output);
   t.regex(failed.output, /All services run release 1/);
+});
+
+scenario("an undo that must leave the new image alone leaves its port too, and says why", async (t, shop) => {
+  shop.define("v2", crashing(100, NEVER));
+  await shop.given(publishing("api"));
+  const { services } = publishing("web");
+  const failed = await shop.up({ services: { ...services, web: { ...services.web, ...pulled("v2") } } });
+  t.deepEqual([failed.status, owners(shop)], [1, ["shop_web"]], failed.output);
+  t.regex(oneLine(failed.output), /may have migrated data .*service shop_web keeps a port that shop_api would need/i);
+  t.like(await shop.tsctl("stack", "rollback", "--yes", "--allow-opening", "shop"), { status: 0 });
+  t.deepEqual(owners(shop), ["shop_api"]);
 });
