@@ -105,7 +105,7 @@ function* ofPlace(spec: ServiceSpec, read: StoreReader): Iterable<string> {
 function* ofClients(list: AllowList, spec: ServiceSpec): Iterable<string> {
   for (const scope of unpublishedScopes(spec)) {
     const { text } = list.entries.find(({ ports }) => scopeText(ports) === scopeText(scope))!;
-    yield `${quoted(text)} names no published port; use the published port instead of the container's port, or remove the entry`;
+    yield `${quoted(text)} names no published port; use the published port instead of the container's port, or leave out the port if the cluster chooses it, or remove the entry`;
   }
   for (const { text } of idleNones(list.entries)) {
     yield `${quoted(text)} has no effect, because other entries allow clients at the same ports; ` +
