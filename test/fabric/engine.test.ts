@@ -62,8 +62,8 @@ test("an engine runs a container, finds it after a restart, and leaves nothing; 
     t.true(traces.includes(`folder ${folder}`));
     t.regex(traces, new RegExp(`^cgroup .*/${group}$`, "m"));
     const processes = processesNaming(folder).join("\n");
-    for (const program of [": dockerd ", ": containerd ", "/containerd-shim-runc-v2 "])
-      t.true(processes.includes(program));
+    for (const program of [/: dockerd /, /(?:: |\/bin\/)containerd /, /\/containerd-shim-runc-v2 /])
+      t.regex(processes, program);
   } finally {
     await engine.remove();
   }
