@@ -59,6 +59,7 @@ const PROBES = {
       DEVICE_RULES,
     ),
   wireguard: () => inNamespace("ip link add wg0 type wireguard"),
+  "sctp-sockets": () => inNamespace("python3 -c 'import socket; socket.socket(proto=socket.IPPROTO_SCTP)'"),
   "cgroup2-pids": () =>
     inNamespace(
       `folder=$(awk '$3 == "cgroup2" { print $2; exit }' /proc/mounts) && [ -n "$folder" ] && grep -qw pids "$folder/cgroup.controllers"`,
