@@ -298,7 +298,7 @@ function answersOnly(interfaceName: string): PacketRule {
 }
 
 /**
- * Sends UDP packets for host ports to the ingress address. That is the preferred source address, so a UDP server would otherwise
+ * Sends UDP and SCTP packets for host ports to the ingress address. That is the preferred source address, so their servers would otherwise
  * answer a host port's client from the wrong address. Clients on the node itself arrive from the bridge's subnet, and answers to
  * that have the gateway address as their source.
  */
@@ -307,22 +307,22 @@ function hostPortsToIngressAddress(
   ingressAddress: string,
   ports: readonly PublishedPort[],
 ): PacketRule[] {
-  const targets = new Set(ports.filter((port) => port.protocol === "udp").map((port) => port.targetPort));
-  if (targets.size === 0) return [];
-  return [
-    {
-      key: "host-port/udp",
+  return (["udp", "sctp"] as const).flatMap((protocol): PacketRule | [] => {
+    const targets = new Set(ports.filter((port) => port.protocol === protocol).map((port) => port.targetPort));
+    if (targets.size === 0) return [];
+    return {
+      key: `host-port/${protocol}`,
       hook: "prerouting",
       match: {
         inInterface: gateway.interfaceName,
         destination: `${gateway.address}/32`,
         ...(gateway.subnet !== undefined && { notSource: gateway.subnet }),
-        protocol: "udp",
+        protocol,
         destinationPorts: [...targets],
       },
       action: { kind: "dnat", address: ingressAddress },
-    },
-  ];
+    };
+  });
 }
 
 /** Does the same for the routing mesh in a task with a LAN, whose routes prefer its address there. */
