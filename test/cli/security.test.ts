@@ -264,7 +264,8 @@ asRoot("found: a certificate that has expired", async (t) => {
   t.regex(found.get("agent certificate")!.reason, /^it expired /);
 });
 
-test("found: a manager that lists its nodes to clients without a certificate", async (t) => {
+// Beside the set-up of all other tests, its manager may not answer within the probe's time limit.
+test.serial("found: a manager that lists its nodes to clients without a certificate", async (t) => {
   for (const open of [true, false]) {
     const { address, stop } = await startManager(ROOT, open);
     t.context.stop.push(stop);
